@@ -63,6 +63,19 @@ def rows(database):
     return [row for (row,) in database.ask("select n from kept order by n")]
 
 
+def test_a_last_commit_that_meets_the_archiver_is_restored(region, rds, made):
+    wait_restorable(rds, "postgres", now())
+    with made["postgres"].connect() as connection:
+        connection.execute("create table last (n int)")
+        ended = lambda: connection.execute("select pg_current_snapshot()::text").fetchone()
+        before = ended()
+        until(lambda: ended() != before, 30, "the archiver marks the log", pause=0.005)
+        connection.execute("insert into last values (1)")
+    wait_restorable(rds, "postgres", now())
+    assert restore(region, rds, "postgres", "last", UseLatestRestorableTime=True).one("select count(*) from last") == 1
+    rds.ask_delete("last")
+
+
 def test_any_second_comes_back_over_a_failover(region, rds, made, engine, whole):
     database = made[engine]
     wait_restorable(rds, engine, now())

@@ -31,6 +31,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// How long the replay of a log may take.
 const REPLAY_MAX: Duration = Duration::from_secs(24 * 3_600);
 const STOP_MAX: Duration = Duration::from_secs(600);
+const ENDED: &str = "SELECT pg_current_snapshot()::text";
 
 impl RunningPostgres {
     /// A text that is another one once any transaction has ended since.
@@ -38,21 +39,23 @@ impl RunningPostgres {
     /// # Errors
     /// [`EngineError::Sql`].
     pub async fn ended_transactions(&self) -> Result<String, EngineError> {
-        const QUERY: &str = "SELECT pg_current_snapshot()::text";
-        let rows = ask(&*self.admin().await?, "look for transactions", QUERY, &[]).await?;
+        let rows = ask(&*self.admin().await?, "look for transactions", ENDED, &[]).await?;
         get(&rows[0], 0)
     }
 
     /// Commits an empty transaction, and tells up to where the log, which is on disk by then, has it.
+    /// With it comes what [`RunningPostgres::ended_transactions`] says as long as no transaction ends beyond that place.
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Timeout`].
-    pub async fn mark_log(&self) -> Result<WalPlace, EngineError> {
+    pub async fn mark_log(&self) -> Result<(WalPlace, String), EngineError> {
         const PLACE: &str = "SELECT pg_current_wal_insert_lsn()::text, left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)";
         const FLUSHED: &str = "SELECT pg_current_wal_flush_lsn() >= $1::text::pg_lsn";
         let doing = "mark the log";
         let admin = self.admin().await?;
         ask(&admin, doing, "SELECT pg_current_xact_id()::text", &[]).await?;
+        // Before the place is read: a commit in between is news at the next look, and not forgotten.
+        let ended = get(&ask(&admin, doing, ENDED, &[]).await?[0], 0)?;
         let rows = ask(&admin, doing, PLACE, &[]).await?;
         let (position, timeline): (String, String) = (get(&rows[0], 0)?, get(&rows[0], 1)?);
         let unexpected = |answer: &str| EngineError::Unexpected {
@@ -75,7 +78,7 @@ impl RunningPostgres {
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
-        Ok(place)
+        Ok((place, ended))
     }
 
     /// Where the log lies that follows `after` and reaches to `end`, which is on disk: some `bytes_max` of it.

@@ -165,7 +165,7 @@ impl Run {
         let begins = goes_on.is_none();
         let at = match goes_on {
             Some(at) => at,
-            None => source.mark().await?,
+            None => source.mark().await?.0,
         };
         let at = LogSource::anew(at);
         let mut run = Run {
@@ -221,9 +221,7 @@ impl Run {
                 .tell(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
                 .await;
         }
-        let end = self.source.mark().await?;
-        // Looked at after the mark, whose own transaction is no news.
-        let ended = self.source.ended().await?;
+        let (end, ended) = self.source.mark().await?;
         loop {
             if self.number == FOLDER_FILES_MAX {
                 (self.folders, self.number) = (self.folders + 1, 0);
@@ -306,7 +304,7 @@ impl Run {
 
     /// Whether so much waits for the archive that it is given up.
     async fn is_behind(&self) -> Result<bool, ArchiverError> {
-        let end = self.source.mark().await?;
+        let (end, _) = self.source.mark().await?;
         let is_behind = self.source.bytes_between(&self.at, &end) > BEHIND_BYTES_MAX;
         if is_behind {
             self.source.release(&end).await?;

@@ -23,18 +23,23 @@ impl LogSource {
     pub(super) async fn ended(&self) -> Result<String, EngineError> {
         match &self.server {
             Server::Postgres(server) => server.ended_transactions().await,
-            Server::Mysql(server) => {
-                let end = server.log_end(&self.copy).await?;
-                Ok(format!("{} {}", end.file, end.position))
-            }
+            Server::Mysql(_) => Ok(self.mark().await?.1),
         }
     }
 
-    /// A place with all before it on disk, the last of which is a transaction that ends now.
-    pub(super) async fn mark(&self) -> Result<LogPlace, EngineError> {
+    /// A place with all before it on disk, the last of which is a transaction that ends now; and what `ended` says as long as
+    /// nothing ends beyond it.
+    pub(super) async fn mark(&self) -> Result<(LogPlace, String), EngineError> {
         Ok(match &self.server {
-            Server::Postgres(server) => LogPlace::Postgres(server.mark_log().await?),
-            Server::Mysql(server) => LogPlace::Mariadb(server.log_end(&self.copy).await?),
+            Server::Postgres(server) => {
+                let (place, ended) = server.mark_log().await?;
+                (LogPlace::Postgres(place), ended)
+            }
+            Server::Mysql(server) => {
+                let end = server.log_end(&self.copy).await?;
+                let ended = format!("{} {}", end.file, end.position);
+                (LogPlace::Mariadb(end), ended)
+            }
         })
     }
 
