@@ -142,7 +142,17 @@ async fn master_statements(
 ) -> Result<[String; 3], EngineError> {
     let master = format!("{}@'%'", identifier(master_user));
     let hash = hash.identified(server.flavour(), server.version());
-    let privileges = match server.flavour() {
+    let privileges = master_privileges(server).await?;
+    Ok([
+        format!("CREATE USER IF NOT EXISTS {master}"),
+        format!("ALTER USER {master} IDENTIFIED {hash}"),
+        format!("GRANT {privileges} ON *.* TO {master} WITH GRANT OPTION"),
+    ])
+}
+
+/// What the master user is granted, as a list.
+pub(super) async fn master_privileges(server: &RunningMysql) -> Result<String, EngineError> {
+    Ok(match server.flavour() {
         Flavour::Mariadb => MARIADB_PRIVILEGES.to_owned(),
         Flavour::Mysql => {
             let known = server.ask(MAKE_MASTER, "SHOW PRIVILEGES").await?;
@@ -152,10 +162,5 @@ async fn master_statements(
             let all: Vec<&str> = std::iter::once(MYSQL_PRIVILEGES).chain(more).collect();
             all.join(", ")
         }
-    };
-    Ok([
-        format!("CREATE USER IF NOT EXISTS {master}"),
-        format!("ALTER USER {master} IDENTIFIED {hash}"),
-        format!("GRANT {privileges} ON *.* TO {master} WITH GRANT OPTION"),
-    ])
+    })
 }

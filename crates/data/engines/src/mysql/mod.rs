@@ -13,8 +13,10 @@ mod check;
 mod collations;
 mod config;
 mod events;
+mod external;
 mod flavour;
 mod follow;
+mod gtid_set;
 mod in_step;
 mod install;
 mod parameter_list;
@@ -44,6 +46,7 @@ pub use catalogue::{MysqlParameter, ParameterKind, parameters};
 pub use check::check_data;
 pub use config::{AuroraFacts, MysqlConfig, MysqlRole, Pair, server_id};
 pub use events::note_disabled_events;
+pub use external::keep_external_source;
 pub use flavour::Flavour;
 pub use follow::{
     FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, stand_alone,

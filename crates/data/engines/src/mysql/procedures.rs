@@ -3,6 +3,7 @@
 //! What they configure is kept in a table, and the node has the server do it: so it outlives restarts and failovers.
 
 use super::ADMIN_USER;
+use super::external;
 use super::flavour::Flavour;
 use super::follow::{set_delay, text};
 use super::running::RunningMysql;
@@ -98,7 +99,10 @@ pub(super) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
         let name = signature.split('(').next().unwrap_or_default();
         known.iter().any(|known| known == name)
     };
-    if PROCEDURES.iter().all(|(signature, _)| is_known(signature)) {
+    let mut missing = external::procedures(server.flavour());
+    missing.extend(PROCEDURES.map(|(signature, body)| (signature.to_owned(), body.to_owned())));
+    missing.retain(|(signature, _)| !is_known(signature));
+    if missing.is_empty() {
         return Ok(());
     }
     let table = format!(
@@ -111,13 +115,14 @@ pub(super) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
             format!("INSERT IGNORE INTO {TABLE} VALUES ('{name}', NULL, '{description}', {most})");
         server.run(DOING, &row).await?;
     }
-    for (signature, body) in PROCEDURES {
-        if !is_known(signature) {
-            let make = format!(
-                "CREATE DEFINER = {ADMIN_USER}@localhost PROCEDURE mysql.{signature} SQL SECURITY DEFINER {body}"
-            );
-            server.run(DOING, &make).await?;
-        }
+    for sql in external::TABLES {
+        server.run(DOING, sql).await?;
+    }
+    for (signature, body) in missing {
+        let make = format!(
+            "CREATE DEFINER = {ADMIN_USER}@localhost PROCEDURE mysql.{signature} SQL SECURITY DEFINER {body}"
+        );
+        server.run(DOING, &make).await?;
     }
     Ok(())
 }

@@ -13,10 +13,11 @@ use super::admin::{AdminConnection, literal};
 use super::catalogue::{self, TIME_ZONE};
 use super::config::{EVENT_SCHEDULER, MysqlConfig, MysqlRole};
 use super::events::wake_events;
+use super::external::Applying;
 use super::flavour::Flavour;
 use super::install::{MysqlInstall, MysqlVersion};
 use super::paths::MysqlPaths;
-use super::standby::{NO_SUCH_THREAD, USER_PREFIX as STANDBY_PREFIX};
+use super::standby::{NO_SUCH_THREAD, ONCE_MAX, USER_PREFIX as STANDBY_PREFIX};
 use super::standing::default_of;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
@@ -48,6 +49,8 @@ pub struct RunningMysql {
     stray: AtomicBool,
     /// For questions about the binary log: they wait while commits wait for a standby, and nothing else may wait with them.
     log_admin: AdminConnection,
+    /// The last attempt to follow a server outside.
+    applying: Mutex<Option<Applying>>,
 }
 
 impl RunningMysql {
@@ -77,7 +80,12 @@ impl RunningMysql {
             paths,
             account,
             stray: AtomicBool::new(false),
+            applying: Mutex::new(None),
         }
+    }
+
+    pub(super) fn applying(&self) -> &Mutex<Option<Applying>> {
+        &self.applying
     }
 
     pub(super) fn note_stray(&self, stray: bool) {
@@ -335,6 +343,13 @@ impl RunningMysql {
         statements: &[&str],
     ) -> Result<(), EngineError> {
         self.admin.ask_apart(doing, statements).await
+    }
+
+    /// As `run`, of a write for which the node must not wait: the node alone ends a wait for a standby that is gone. The server
+    /// goes on with it by itself.
+    pub(super) async fn run_briefly(&self, doing: &str, sql: &str) -> Result<(), EngineError> {
+        let asked = tokio::time::timeout(ONCE_MAX, self.run(doing, sql));
+        asked.await.unwrap_or(Ok(()))
     }
 
     /// One statement of the administrator.

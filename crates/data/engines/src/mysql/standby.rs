@@ -27,7 +27,7 @@ pub(super) const FOREVER_MS: &str = "315360000000";
 pub(super) const MYSQL_FOREVER_MS: &str = "4294967295";
 /// How long a commit may wait for a follower that may still be far behind.
 const LISTEN_MS: &str = "100";
-const ONCE_MAX: Duration = Duration::from_millis(200);
+pub(super) const ONCE_MAX: Duration = Duration::from_millis(200);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// What the writer asks a standby by, as at AWS. A row, as a commit that is undone takes all that was logged after it along, and
 /// nothing but rows can be undone.

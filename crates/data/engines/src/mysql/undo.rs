@@ -5,13 +5,13 @@
 //! leader lacks. Such transactions are in the last file alone, as a server begins another one when all commits in it are done.
 //! MariaDB does all of this itself (`init_rpl_role`).
 
-use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use super::follow::executed_by;
+use super::gtid_set::GtidSet;
 use super::paths::MysqlPaths;
 use crate::error::EngineError;
 
@@ -96,34 +96,6 @@ fn first_beyond(log: &Path, has: &GtidSet) -> io::Result<Option<u64>> {
         }
         at += u64::from(bytes);
         file.seek(SeekFrom::Start(at))?;
-    }
-}
-
-/// The transactions that a server has: the numbers of each server that they began on.
-#[derive(Debug, Default)]
-struct GtidSet(BTreeMap<String, Vec<(u64, u64)>>);
-
-impl GtidSet {
-    /// Reads `UUID:1-5:7,UUID:3`. What has a tag is passed over.
-    fn parse(text: &str) -> GtidSet {
-        let mut set = GtidSet::default();
-        for of_server in text.split(',') {
-            let mut parts = of_server.trim().split(':');
-            let server = parts.next().unwrap_or_default().replace('-', "");
-            let ranges = parts.map_while(|part| {
-                let (first, last) = part.split_once('-').unwrap_or((part, part));
-                Some((first.parse().ok()?, last.parse().ok()?))
-            });
-            set.0.entry(server).or_default().extend(ranges);
-        }
-        set
-    }
-
-    fn contains(&self, server: &str, number: u64) -> bool {
-        let ranges = self.0.get(server).into_iter().flatten();
-        ranges
-            .into_iter()
-            .any(|(first, last)| (*first..=*last).contains(&number))
     }
 }
 

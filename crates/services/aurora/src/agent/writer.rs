@@ -106,7 +106,9 @@ impl Member {
             return Ok(Progress::Done);
         }
         if look.cluster().followed().is_none() {
-            server.keep_configuration().await?;
+            server
+                .keep_configuration(&look.cluster().resource_id)
+                .await?;
         }
         self.keep_parameters(look, &server).await
     }

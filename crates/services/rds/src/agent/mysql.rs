@@ -10,7 +10,7 @@ use quorate_engines::EngineError;
 use quorate_engines::mysql::{
     Bootstrap, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer, Pair, PasswordHash,
     REPLICATION_USER, RunningMysql, bootstrap, install_in_place, keep_configuration,
-    note_disabled_events, server_id, set_audit, set_master_password,
+    keep_external_source, note_disabled_events, server_id, set_audit, set_master_password,
 };
 use quorate_region::EngineIssuer;
 
@@ -161,6 +161,7 @@ impl Member {
         }
         self.keep_audit(look, server).await?;
         keep_configuration(server).await?;
+        keep_external_source(server, &self.resource_id).await?;
         if !look.replicas.is_empty() || look.instance().topology.followers().next().is_some() {
             note_disabled_events(server).await?;
         }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_engines::mysql::{keep_configuration, keep_up, stand_alone};
+use quorate_engines::mysql::{keep_configuration, keep_external_source, keep_up, stand_alone};
 use quorate_engines::postgres::{RunningPostgres, keep_password_users};
 use quorate_engines::{EngineError, EngineProcess, Limits};
 use quorate_rds::agent::{StepError, TakenVersion};
@@ -134,10 +134,16 @@ impl Server {
     }
 
     /// Has one that takes writes do what its users configured by procedure.
-    pub(in crate::agent) async fn keep_configuration(&self) -> Result<(), EngineError> {
+    pub(in crate::agent) async fn keep_configuration(
+        &self,
+        cluster: &str,
+    ) -> Result<(), EngineError> {
         match self {
             Server::Postgres(_) => Ok(()),
-            Server::Mysql(server) => keep_configuration(&server.running).await,
+            Server::Mysql(server) => {
+                keep_configuration(&server.running).await?;
+                keep_external_source(&server.running, cluster).await
+            }
         }
     }
 

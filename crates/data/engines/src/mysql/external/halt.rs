@@ -1,0 +1,64 @@
+//! Why a source is followed no further.
+
+use mysql_async::Error;
+
+/// What passes by itself: a shutdown, locks, full storage, a statement or connection that was killed.
+const PASSING: [u16; 6] = [1053, 1205, 1213, 1290, 1317, 1927];
+/// The source does not have the place that was asked for.
+const NOT_IN_THE_LOG: u16 = 1236;
+const PACKET_TOO_LARGE: u16 = 1153;
+/// The engines' codes for a source that cannot be reached, and for what a follower cannot go on from.
+const UNREACHABLE: u16 = 2003;
+const FATAL: u16 = 1593;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Halt {
+    /// A user has given another order.
+    Ordered,
+    /// Another attempt may go through.
+    Passing(u16, String),
+    /// A user has to look at it.
+    Lasting(u16, String),
+}
+
+impl Halt {
+    pub(super) fn fatal(why: impl Into<String>) -> Halt {
+        Halt::Lasting(FATAL, why.into())
+    }
+
+    pub(super) fn damaged(why: impl std::fmt::Display) -> Halt {
+        Halt::fatal(format!("The source's log cannot be read: {why}"))
+    }
+
+    pub(super) fn unreachable(why: impl std::fmt::Display) -> Halt {
+        Halt::Passing(UNREACHABLE, format!("The source does not answer: {why}"))
+    }
+
+    pub(super) fn too_large() -> Halt {
+        let why =
+            "A row or statement of the source is too large: raise the parameter max_allowed_packet";
+        Halt::Lasting(PACKET_TOO_LARGE, why.to_owned())
+    }
+
+    pub(super) fn of_source(error: Error) -> Halt {
+        let Error::Server(error) = error else {
+            return Halt::unreachable(error);
+        };
+        let why = format!("The source refuses: {}", error.message);
+        match error.code {
+            NOT_IN_THE_LOG => Halt::Lasting(error.code, why),
+            _ => Halt::Passing(error.code, why),
+        }
+    }
+}
+
+/// An error of the node's own server.
+impl From<Error> for Halt {
+    fn from(error: Error) -> Halt {
+        match error {
+            Error::Server(e) if PASSING.contains(&e.code) => Halt::Passing(e.code, e.message),
+            Error::Server(e) => Halt::Lasting(e.code, e.message),
+            other => Halt::Passing(UNREACHABLE, other.to_string()),
+        }
+    }
+}

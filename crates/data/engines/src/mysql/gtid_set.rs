@@ -1,0 +1,64 @@
+//! MySQL's sets of transactions.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The transactions that a server has: the numbers of each server that they began on, which is named by its UUID's digits.
+#[derive(Debug, Default)]
+pub(super) struct GtidSet(BTreeMap<String, Vec<(u64, u64)>>);
+
+impl GtidSet {
+    /// Reads `UUID:1-5:7,UUID:3`. What has a tag is passed over.
+    pub(super) fn parse(text: &str) -> GtidSet {
+        let mut set = GtidSet::default();
+        for of_server in text.split(',') {
+            let mut parts = of_server.trim().split(':');
+            let server = parts.next().unwrap_or_default().replace('-', "");
+            let ranges = parts.map_while(|part| {
+                let (first, last) = part.split_once('-').unwrap_or((part, part));
+                Some((first.parse().ok()?, last.parse().ok()?))
+            });
+            ranges.for_each(|range| set.add(&server, range));
+        }
+        set
+    }
+
+    pub(super) fn contains(&self, server: &str, number: u64) -> bool {
+        let mut ranges = self.0.get(server).into_iter().flatten();
+        ranges.any(|(first, last)| (*first..=*last).contains(&number))
+    }
+
+    pub(super) fn insert(&mut self, server: &str, number: u64) {
+        self.add(server, (number, number));
+    }
+
+    fn add(&mut self, server: &str, range: (u64, u64)) {
+        let ranges = self.0.entry(server.to_owned()).or_default();
+        ranges.push(range);
+        ranges.sort_unstable();
+        ranges.dedup_by(|next, kept| {
+            let meet = next.0 <= kept.1.saturating_add(1);
+            if meet {
+                kept.1 = kept.1.max(next.1);
+            }
+            meet
+        });
+    }
+}
+
+impl fmt::Display for GtidSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (at, (server, ranges)) in self.0.iter().enumerate() {
+            let groups = [0..8, 8..12, 12..16, 16..20, 20..32]
+                .map(|group| server.get(group).unwrap_or_default());
+            write!(f, "{}{}", if at == 0 { "" } else { "," }, groups.join("-"))?;
+            for (first, last) in ranges {
+                write!(f, ":{first}")?;
+                if last > first {
+                    write!(f, "-{last}")?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
