@@ -13,7 +13,7 @@ BUILT = --package quorate
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build test quick install lint tidy applications roots clippy unit simulate simulate-volume integration driven released soak soak-aurora soak-region growth differential bench bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build test quick install lint tidy applications roots clippy unit simulate simulate-volume integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -127,9 +127,13 @@ bench: install $(VENV)/ready ## The figures of docs/benchmarks.md, in one run (B
 	cargo build --release --package quorate
 	$(PYTHON) bench/bench.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
 
-bench-multi-az: install $(VENV)/ready ## How long writers of Multi-AZ instances and clusters wait (BENCH_ARGS="--engines mysql --runs 3").
+bench-multi-az: install roots $(VENV)/ready ## How long writers of Multi-AZ instances and clusters wait (BENCH_ARGS="--engines mysql --runs 3").
 	cargo build --release --package quorate
 	$(PYTHON) bench/multi_az.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
+
+bench-backups: install $(VENV)/ready ## Backups and restores of 5 GB beside pgBackRest (BENCH_ARGS="--scale 30 --log-mb 100"; as root).
+	cargo build --release --package quorate
+	$(PYTHON) bench/backups.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
 
 bench-dynamodb: install $(VENV)/ready ## DynamoDB's figures (BENCH_ARGS="--dynoxide PATH --only ratios").
 	cargo build --release --package quorate --bin quorate --example dynamodb_load

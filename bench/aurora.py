@@ -1,10 +1,10 @@
 """Aurora's figures of docs/benchmarks.md: a cluster beside a synchronous pair of the same region, in turns, in one run.
 
     python bench/aurora.py --quorate target/release/quorate [--seconds 5] [--rounds 3] [--failovers 3]
-        [--sync-us 500] [--only throughput|latency|bytes|lag|reader|recovery|failover|mariadb|mysql|archiving|repair] [--faults kill-engine kill-zone pause-zone]
+        [--sync-us 500] [--only throughput|latency|bytes|lag|reader|recovery|failover|mariadb|archiving|repair] [--faults kill-engine kill-zone pause-zone]
 
 Prints Markdown. Needs pgbench, boto3, psycopg and pymysql (the tests' virtual environment has the latter three), and for
-`mariadb` and `mysql` sysbench. The region and the ledger are those of the tests.
+`mariadb` sysbench. The region and the ledger are those of the tests.
 """
 
 import argparse
@@ -19,11 +19,11 @@ from pathlib import Path
 
 from bench import pgbench, print_machine, tps
 from limits import disk_mb_per_s, loopback_mb_per_s
-from mariadb import mariadb, mysql
+from mariadb import mariadb
 from slow_disk import slow_disk
 
 FAULTS = ("kill-engine", "kill-zone", "pause-zone")
-PARTS = ("throughput", "latency", "bytes", "lag", "reader", "recovery", "failover", "mariadb", "mysql", "archiving", "repair")
+PARTS = ("throughput", "latency", "bytes", "lag", "reader", "recovery", "failover", "mariadb", "archiving", "repair")
 CLIENTS = (1, 8, 32)
 LATENCY_CLIENTS = 8
 # A checkpoint's pages are spread over what was done before it.
@@ -86,11 +86,10 @@ def in_one_region(args, wanted, wrapper):
             recovery(args, region, clusters)
         if "failover" in wanted:
             failover(args, region, clusters)
-        for part in (mariadb, mysql):
-            if part.__name__ in wanted:
-                with tempfile.TemporaryDirectory(prefix="quorate-bench-", dir="/tmp") as folder:
-                    os.chmod(folder, 0o755)
-                    part(args, region, folder)
+        if "mariadb" in wanted:
+            with tempfile.TemporaryDirectory(prefix="quorate-bench-", dir="/tmp") as folder:
+                os.chmod(folder, 0o755)
+                mariadb(args, region, folder)
     finally:
         region.close()
 

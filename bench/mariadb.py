@@ -1,4 +1,4 @@
-"""A cluster's MariaDB, and a Multi-AZ instance's, beside a stock pair with semi-synchronous replication: sysbench, in turns.
+"""A cluster's MariaDB beside a stock pair with semi-synchronous replication: sysbench, in turns.
 
 The pair is two bare `mariadbd` of this machine on plain folders, as an administrator would set them up so that no
 acknowledged transaction is lost with one of them. It is reached directly on loopback: no relay, no TLS. The cluster is
@@ -31,7 +31,6 @@ COLUMNS = (
     *("ratio", "directly"),
     *("p95 of cluster, ms", "directly, ms", "of pair, ms"),
 )
-MULTI_AZ_COLUMNS = ("test, clients", "instance, tps", "pair, tps", "ratio", "p95 of instance, ms", "of pair, ms")
 # What acknowledges nothing before it is on two disks; the rest is what the cluster's writer has.
 SETTINGS = """
 [mariadbd]
@@ -171,42 +170,15 @@ def mariadb(args, region, folder):
     clusters.api.delete_db_cluster(DBClusterIdentifier=NAME, SkipFinalSnapshot=True)
 
 
-def mysql(args, region, folder):
-    """The table of Multi-AZ instances."""
-    from harness.aws import Rds
-    from harness.faults import wait_in_sync
-    from harness.mysql import MysqlDatabase
-
-    if shutil.which("sysbench") is None:
-        print("\nMySQL is left out: `sysbench` is missing (Debian: apt-get install sysbench).")
-        return
-    rds = Rds(region)
-    database = MysqlDatabase(region, rds.create(NAME, Engine="mysql", MultiAZ=True))
-    wait_in_sync(region, NAME)
-    instance = {key: database.parameters[key] for key in ("host", "port", "user", "password")}
-    with SemiSynchronousPair(Path(folder) / "semi-synchronous") as pair:
-        for target in (instance, pair.target()):
-            sysbench(target, "prepare")
-        time.sleep(args.settle_s)
-        pair.measured_from_here()
-        print(f"\n| {' | '.join(MULTI_AZ_COLUMNS)} |\n|{'---|' * len(MULTI_AZ_COLUMNS)}")
-        for test in ("oltp_read_write", "oltp_write_only"):
-            for clients in CLIENTS:
-                compare(args, clients, (instance, pair.target()), test, f"{test}, ")
-        pair.check()
-    wait_in_sync(region, NAME)
-    rds.api.delete_db_instance(DBInstanceIdentifier=NAME, SkipFinalSnapshot=True)
-
-
-def compare(args, clients, targets, test="oltp_read_write", named=""):
+def compare(args, clients, targets):
     """One line: what is measured, each by each, and last the pair."""
     runs = [[] for _ in targets]
     for _ in range(args.rounds):
         for target, seen in zip(targets, runs):
-            seen.append(figures(sysbench(target, "run", clients, args.seconds, test)))
+            seen.append(figures(sysbench(target, "run", clients, args.seconds)))
     rates, late = zip(*([statistics.median(of) for of in zip(*seen)] for seen in runs))
     ratios = [f"{rate / rates[-1]:.2f}" for rate in rates[:-1]]
-    cells = [f"{named}{clients}", *(f"{rate:.0f}" for rate in rates), *ratios, *(f"{ms:.1f}" for ms in late)]
+    cells = [clients, *(f"{rate:.0f}" for rate in rates), *ratios, *(f"{ms:.1f}" for ms in late)]
     print(f"| {' | '.join(map(str, cells))} |", flush=True)
 
 

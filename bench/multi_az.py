@@ -1,10 +1,12 @@
 """Multi-AZ figures of docs/benchmarks.md: how long writers wait while something breaks or changes, for each engine.
 
     python bench/multi_az.py --quorate target/release/quorate [--runs 10] [--engines mysql mariadb]
-        [--faults kill-engine kill-node kill-zone pause-zone] [--only faults|classes|clusters]
+        [--faults kill-engine kill-node kill-zone pause-zone] [--only faults|classes|patches|clusters|throughput]
+        [--roots FOLDER ...]
 
 Prints Markdown. Needs boto3, psycopg and pymysql (the tests' virtual environment has them). The region and the ledger are those of
-the tests. `mysql` is MySQL itself where PATH leads to a `mysqld` that is one.
+the tests. MySQL comes from `make roots`. `patches` needs a second minor version of an engine, in one of `--roots`;
+`throughput` needs `sysbench`.
 """
 
 import argparse
@@ -20,7 +22,10 @@ from pathlib import Path
 from typing import Any
 
 FAULTS = ("kill-engine", "kill-node", "kill-zone", "pause-zone")
-PARTS = ("faults", "classes", "clusters")
+PARTS = ("faults", "classes", "patches", "clusters", "throughput")
+WAITS = "runs | p50, s | worst, s | acknowledged | lost"
+RATES = "instance, tps | pair, tps | ratio | pair that syncs, tps | ratio"
+ROUNDS, ROUND_S = 3, 3
 ENGINES = ("postgres", "mysql", "mariadb")
 CLIENTS = 8
 DRILL_S = 300
@@ -35,24 +40,31 @@ def main() -> None:
     parser.add_argument("--engines", nargs="+", choices=ENGINES, default=ENGINES)
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS)
     parser.add_argument("--only", choices=PARTS)
+    parser.add_argument("--roots", nargs="+", type=Path, default=[], help="with more versions of engines")
     args = parser.parse_args()
     os.environ["QUORATE_BIN"] = str(args.quorate.resolve())
     sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+    from harness.aws import Rds
     from harness.region import Region
+    from harness.roots import add_mysql
 
     measures: dict[str, Callable[[Any, argparse.Namespace, str], None]] = {
         "faults": drills,
         "classes": classes,
         "clusters": clusters,
+        "patches": patches,
+        "throughput": throughput,
     }
     for part in (args.only,) if args.only else PARTS:
-        print(f"\n| engine | {part} | runs | p50, s | worst, s | acknowledged | lost |\n|---|---|---|---|---|---|---|")
+        print(f"\n| engine | {part} | {RATES if part == 'throughput' else WAITS} |\n|---|---|---|---|---|---|---|")
         for engine in args.engines:
-            if part == "clusters" and engine == "mariadb":
+            if (part, engine) in (("clusters", "mariadb"), ("throughput", "postgres")):
                 continue
-            region = Region()
+            region = Region(backup_trial_every_ms=0)
             try:
                 region.start()
+                if engine == "mysql":
+                    add_mysql(region, Rds(region))
                 measures[part](region, args, engine)
             finally:
                 region.close()
@@ -96,7 +108,93 @@ def classes(region: Any, args: argparse.Namespace, engine: str) -> None:
         wait_in_sync(region, "bench")
 
     wait_in_sync(region, "bench")
-    under_load(database, engine, "another class", args.runs, change)
+    under_load(lambda: database, engine, "another class", args.runs, change)
+
+
+def patches(region: Any, args: argparse.Namespace, engine: str) -> None:
+    """The same while an instance gets the next minor version: a new instance for each run."""
+    from harness.aws import Rds
+    from harness.database import Database
+    from harness.faults import wait_in_sync
+    from harness.mysql import MysqlDatabase
+
+    for root in args.roots:
+        region.run("engine", "add", "--root", root)
+    # After a start every node has told what it has.
+    region.stop()
+    region.start()
+    rds = Rds(region)
+    steps = [
+        (version["EngineVersion"], target["EngineVersion"])
+        for version in rds.api.describe_db_engine_versions(Engine=engine)["DBEngineVersions"]
+        for target in version["ValidUpgradeTarget"]
+        if not target["IsMajorVersionUpgrade"]
+    ]
+    if not steps:
+        print(f"| {engine} | not measured: `--roots` has no second minor version | | | | | |")
+        return
+    older, newer = steps[0]
+
+    def make() -> Any:
+        if "bench" in rds.identifiers():
+            rds.delete("bench")
+        described = rds.create("bench", Engine=engine, EngineVersion=older, MultiAZ=True)
+        wait_in_sync(region, "bench")
+        return (Database if engine == "postgres" else MysqlDatabase)(region, described)
+
+    def change(_: int) -> None:
+        arn = rds.describe("bench")["DBInstanceArn"]
+        rds.api.apply_pending_maintenance_action(
+            ResourceIdentifier=arn, ApplyAction="db-upgrade", OptInType="immediate"
+        )
+        rds.wait("bench", lambda found: found["EngineVersion"] == newer, "it is patched")
+        database = (Database if engine == "postgres" else MysqlDatabase)(region, rds.wait_settled("bench"))
+        database.wait(f"select position('{newer}' in version()) > 0", True)
+        wait_in_sync(region, "bench")
+
+    under_load(make, engine, f"{older} to {newer}", args.runs, change)
+
+
+def throughput(region: Any, _args: argparse.Namespace, engine: str) -> None:
+    """sysbench in turns on an instance, on a stock pair, and on that pair with a replica that syncs before it answers."""
+    from harness.aws import Rds
+    from harness.faults import wait_in_sync
+    from harness.mysql import MysqlDatabase
+    from harness.stock import semi_synchronous_pair
+    from mariadb import figures, sysbench
+
+    instance = MysqlDatabase(region, Rds(region).create("bench", Engine=engine, MultiAZ=True, BackupRetentionPeriod=0))
+    wait_in_sync(region, "bench")
+    with semi_synchronous_pair(engine, instance.one("select @@innodb_buffer_pool_size")) as (primary, replica):
+        for server in (instance, primary):
+            sysbench(server.parameters, "prepare")
+
+        def rate(server: Any, sync_every: int, test: str, clients: int) -> float:
+            wait_for_rest()
+            replica.ask(f"set global sync_relay_log = {sync_every}")
+            return float(figures(sysbench(server.parameters, "run", clients, ROUND_S, test))[0])
+
+        sides = ((instance, 10_000), (primary, 10_000), (primary, 1))
+        for test, clients in itertools.product(("oltp_read_write", "oltp_write_only"), (1, 8, 32)):
+            rounds = [[rate(*side, test, clients) for side in sides] for _ in range(ROUNDS)]
+            ours, *pairs = map(statistics.median, zip(*rounds, strict=True))
+            cells = " | ".join(f"{pair:.0f} | {ours / pair:.2f}" for pair in pairs)
+            print(f"| {engine} | {test}, {clients} | {ours:.0f} | {cells} |", flush=True)
+
+
+def wait_for_rest() -> None:
+    """Until the processors are mostly idle: a standby that still applies one side's run would slow the other's."""
+    from harness.poll import until
+
+    def idle_s() -> float:
+        return float(Path("/proc/uptime").read_text().split()[1])
+
+    def rests() -> bool:
+        before = idle_s()
+        time.sleep(0.3)
+        return idle_s() - before > 0.3 * ((os.cpu_count() or 1) - 0.3)
+
+    until(rests, SETTLE_S, "the machine rests", pause=0)
 
 
 def clusters(region: Any, args: argparse.Namespace, engine: str) -> None:
@@ -126,16 +224,16 @@ def clusters(region: Any, args: argparse.Namespace, engine: str) -> None:
         return change
 
     api.wait_running("bench")
-    under_load(database, engine, "zone of the writer", args.runs, lose(lambda: api.writer("bench")))
-    under_load(database, engine, "zone of a reader", args.runs, lose(lambda: api.readers("bench")[0]))
+    under_load(lambda: database, engine, "zone of the writer", args.runs, lose(lambda: api.writer("bench")))
+    under_load(lambda: database, engine, "zone of a reader", args.runs, lose(lambda: api.readers("bench")[0]))
 
 
-def under_load(database: Any, engine: str, what: str, runs: int, change: Callable[[int], None]) -> None:
+def under_load(database: Callable[[], Any], engine: str, what: str, runs: int, change: Callable[[int], None]) -> None:
     from harness.ledger import Ledger
 
     gaps, acknowledged, lost = [], 0, 0
     for number in range(runs):
-        with Ledger(database) as ledger:
+        with Ledger(database()) as ledger:
             ledger.wait_for_more(100)
             began = time.monotonic()
             change(number)
