@@ -21,13 +21,14 @@ from bench import print_machine
 from million import million, split_under_load
 from plot import latency_chart
 from region import BenchRegion, free_port
+from table_changes import backups, streams
 
 OPS = ("put", "get-strong", "get-eventual", "update-many", "update-hot", "query")
 ITEMS = 10_000
 IDLE_TABLES = 500
 MILLION = 1_000_000
 SPLIT_BYTES = 16 << 20
-PARTS = ("ratios", "latency", "idle", "million", "split")
+PARTS = ("ratios", "latency", "idle", "million", "streams", "backups", "split")
 PERCENTILES = {"p50": "p50_ms", "p90": "p90_ms", "p99": "p99_ms", "p99.9": "p999_ms"}
 
 
@@ -50,6 +51,10 @@ def main():
                 idle(region, ours, args.tables)
             if "million" in wanted:
                 million(args, region, ours, args.items)
+            if "streams" in wanted:
+                streams(args, ours)
+            if "backups" in wanted:
+                backups(args, region, ours)
     if "split" in wanted:
         with region_for(args, dynamodb_split_bytes=SPLIT_BYTES) as (region, _):
             split_under_load(args, region, Target(region.endpoint, region.credentials()))

@@ -22,6 +22,7 @@ provider "aws" {
 variable "team" { type = string }
 variable "index" { type = string }
 variable "ttl" { type = bool }
+variable "view" { type = string }
 
 resource "aws_dynamodb_table" "orders" {
   name         = "orders"
@@ -52,6 +53,12 @@ resource "aws_dynamodb_table" "orders" {
     attribute_name = "until"
     enabled        = var.ttl
   }
+  point_in_time_recovery {
+    enabled = true
+  }
+  stream_enabled   = true
+  stream_view_type = var.view
+
   tags = { team = var.team }
 }
 
@@ -75,19 +82,20 @@ def test_a_table_is_made_changed_and_destroyed(region, terraform):
     api = dynamodb(region)
     (terraform.folder / "main.tf").write_text(MAIN)
     terraform("init", "-input=false")
-    first = {"team": "a", "index": "by-day", "ttl": "true"}
+    first = {"team": "a", "index": "by-day", "ttl": "true", "view": "KEYS_ONLY"}
     terraform("apply", "-auto-approve", "-input=false", **first)
     terraform("plan", "-detailed-exitcode", "-input=false", **first)
     table = api.describe_table(TableName="orders")["Table"]
     assert [found["IndexName"] for found in table["GlobalSecondaryIndexes"]] == ["by-day"]
     assert api.scan(TableName="orders", ConsistentRead=True)["Count"] == 1
 
-    second = {"team": "b", "index": "of-day", "ttl": "true"}
+    second = {"team": "b", "index": "of-day", "ttl": "true", "view": "NEW_IMAGE"}
     terraform("plan", "-detailed-exitcode", "-input=false", expect=2, **second)
     terraform("apply", "-auto-approve", "-input=false", **second)
     terraform("plan", "-detailed-exitcode", "-input=false", **second)
     table = api.describe_table(TableName="orders")["Table"]
     assert [found["IndexName"] for found in table["GlobalSecondaryIndexes"]] == ["of-day"]
+    assert table["StreamSpecification"]["StreamViewType"] == "NEW_IMAGE"
     tags = api.list_tags_of_resource(ResourceArn=table["TableArn"])["Tags"]
     assert tags == [{"Key": "team", "Value": "b"}]
 

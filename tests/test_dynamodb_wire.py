@@ -211,7 +211,7 @@ def memory_mib(pid):
 
 
 def test_operations_that_are_none(region, api):
-    for operation in ("DoSomething", "", "CreateBackup", "DescribeStream", "ListExports", "getitem"):
+    for operation in ("DoSomething", "", "DescribeStream", "ListContributorInsights", "getitem"):
         answer = post(region, operation, {})
         assert (answer[0], json.loads(answer[2])) == (
             400,

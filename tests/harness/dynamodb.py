@@ -2,6 +2,7 @@
 
 import json
 import time
+from datetime import UTC, datetime
 
 from . import raw
 from .aws import client
@@ -96,3 +97,30 @@ def post(region, operation, body, headers=None, **signing):
     target = {"X-Amz-Target": f"DynamoDB_20120810.{operation}"}
     signed = raw.signed_headers(region, data, service="dynamodb", content_type=JSON, more=target, **signing)
     return raw.send_bytes(region, data, {**signed, **(headers or {})})
+
+
+def items_of(api, table):
+    """All items by their `pk`."""
+    pages = all_pages(api.scan, TableName=table, ConsistentRead=True)
+    return {item["pk"]["S"]: item for page in pages for item in page["Items"]}
+
+
+def put(api, table, pk, **texts):
+    """Puts an item whose attributes are strings, and returns it."""
+    item = {name: {"S": text} for name, text in {"pk": pk, **texts}.items()}
+    api.put_item(TableName=table, Item=item)
+    return item
+
+
+def set_recovery(api, table, on=True, **more):
+    """Switches point-in-time recovery, and returns its description."""
+    wanted = {"PointInTimeRecoveryEnabled": on, **more}
+    answer = api.update_continuous_backups(TableName=table, PointInTimeRecoverySpecification=wanted)
+    return answer["ContinuousBackupsDescription"]["PointInTimeRecoveryDescription"]
+
+
+def moment():
+    """A time after all that was done before, and before all that is done next. The SDK sends whole seconds."""
+    at = int(time.time()) + 1
+    until(lambda: time.time() > at + 0.005, 2, "the moment has passed", pause=0.005)
+    return datetime.fromtimestamp(at, UTC)

@@ -16,7 +16,7 @@ What each API offers. All else is refused by name. `cargo xtask operations` writ
 ";
 
 /// Services, and the files whose patterns are their operations.
-const SERVICES: [(&str, &[&str]); 4] = [
+const SERVICES: [(&str, &[&str]); 5] = [
     (
         "DynamoDB",
         &[
@@ -24,6 +24,10 @@ const SERVICES: [(&str, &[&str]); 4] = [
             "crates/services/dynamodb/src/api/partiql/mod.rs",
             "crates/services/dynamodb/src/api/tables/mod.rs",
         ],
+    ),
+    (
+        "DynamoDB Streams",
+        &["crates/services/dynamodb/src/api/streams/mod.rs"],
     ),
     (
         "ElastiCache",

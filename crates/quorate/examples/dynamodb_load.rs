@@ -228,7 +228,10 @@ fn question(op: Op, arguments: &Arguments, item: u64) -> (&'static str, Option<S
     let (name, body) = match op {
         Op::Put => {
             let mut whole = key;
-            whole["payload"] = json!({"S": "x".repeat(arguments.bytes)});
+            // An item that is put as it was changes nothing, and one letter over and over packs to nothing.
+            let mut noise = vec![0; arguments.bytes / 2];
+            rand::rng().fill(&mut noise[..]);
+            whole["payload"] = json!({"S": hex::encode(noise)});
             ("PutItem", json!({"TableName": table, "Item": whole}))
         }
         Op::GetStrong => (

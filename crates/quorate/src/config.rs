@@ -81,6 +81,10 @@ pub(crate) struct Config {
     pub(crate) dynamodb_eventual_reads: DynamoDbReads,
     /// How long DynamoDB's followers and global indexes are kept behind, for those who want to see stale reads.
     pub(crate) dynamodb_eventual_delay_ms: u64,
+    /// How long DynamoDB's streams keep their records.
+    pub(crate) dynamodb_stream_retention_ms: u64,
+    /// The time between two full copies of a table that has point-in-time recovery.
+    pub(crate) dynamodb_backup_every_ms: u64,
     /// How long a node may stay away before its members of caches go elsewhere.
     pub(crate) cache_replace_after_ms: u64,
     /// How long a node may stay away before its segments of Aurora's volumes, and its readers, go elsewhere.
@@ -151,6 +155,8 @@ impl Default for Config {
             dynamodb_replace_after_ms: 300_000,
             dynamodb_eventual_reads: DynamoDbReads::Near,
             dynamodb_eventual_delay_ms: 0,
+            dynamodb_stream_retention_ms: 86_400_000,
+            dynamodb_backup_every_ms: 86_400_000,
             cache_replace_after_ms: 60_000,
             aurora_replace_after_ms: 300_000,
             aurora_backup_every_ms: 60_000,
@@ -217,6 +223,10 @@ impl Config {
         ensure!(
             self.dynamodb_eventual_delay_ms <= 10_000,
             "dynamodb_eventual_delay_ms: above 10000 replicas that are to lead take too long to catch up"
+        );
+        ensure!(
+            self.dynamodb_stream_retention_ms >= 1_000,
+            "dynamodb_stream_retention_ms: below 1000 records go before anybody can read them"
         );
         ensure!(
             self.cache_replace_after_ms >= 1_000,

@@ -121,6 +121,8 @@ impl Own {
                 writes: config.dynamodb_split_heat_writes,
             },
             eventual_delay: Duration::from_millis(config.dynamodb_eventual_delay_ms),
+            stream_retention: Duration::from_millis(config.dynamodb_stream_retention_ms),
+            has_archive: config.archive.is_some(),
         };
         let opened = PartitionHost::open(host, catalog.clone(), self.caller.clone()).await;
         opened.with_context(|| cannot_open(&folder))
@@ -264,7 +266,8 @@ pub(crate) async fn run(
     if let Some(replica) = &replica {
         let on_end = PartitionHost::on_end(&dynamodb);
         tasks.spawn(watch_deaths(replica.clone(), own.caller.clone(), on_end));
-        let controllers = spawn_controllers(replica, &config, own.owner(&config), archive);
+        let controllers =
+            spawn_controllers(replica, &dynamodb, &config, own.owner(&config), archive);
         tasks.spawn(keep_until_stop(controllers, stop.clone()));
     }
     let work = async {
@@ -327,6 +330,7 @@ async fn stopped_log(
 /// The controllers of all services: each decides while this node's voter leads the catalog.
 fn spawn_controllers(
     replica: &Arc<Replica>,
+    dynamodb: &PartitionHost,
     config: &Config,
     owner: ResourceOwner,
     archive: Option<Archive>,
@@ -334,8 +338,15 @@ fn spawn_controllers(
     let mut tasks = JoinSet::new();
     let tables = TableController::new(quorate_dynamodb::controller::ControllerConfig {
         replace_after: Duration::from_millis(config.dynamodb_replace_after_ms),
+        stream_retention_ms: config.dynamodb_stream_retention_ms,
     });
     tasks.spawn(run_controller(replica.clone(), tables));
+    let base_every = Duration::from_millis(config.dynamodb_backup_every_ms);
+    let site = dynamodb.backup_site(archive.clone(), base_every);
+    tasks.spawn(quorate_dynamodb::backups::run_backups(
+        replica.clone(),
+        site,
+    ));
     let databases = quorate_rds::controller::ControllerConfig {
         owner: owner.clone(),
         standby_replace_after_ms: config.standby_replace_after_ms,

@@ -12,13 +12,13 @@ use aws_sdk_dynamodb::operation::transact_write_items::TransactWriteItemsError;
 use aws_sdk_dynamodb::types::{
     AttributeDefinition, AttributeValue, BillingMode, ConditionCheck, KeySchemaElement, KeyType,
     KeysAndAttributes, Put, PutRequest, ReturnConsumedCapacity, ReturnValue,
-    ReturnValuesOnConditionCheckFailure, ScalarAttributeType, TableStatus, TransactWriteItem,
-    WriteRequest,
+    ReturnValuesOnConditionCheckFailure, ScalarAttributeType, StreamSpecification, StreamViewType,
+    TableStatus, TransactWriteItem, WriteRequest,
 };
 
 type Item = HashMap<String, AttributeValue>;
 
-const TABLE: &str = "rust-sdk";
+pub const TABLE: &str = "rust-sdk";
 const ROWS: usize = 30;
 const WAIT: Duration = Duration::from_secs(30);
 
@@ -52,6 +52,9 @@ pub async fn table_is_made(client: &Client) {
             .build()
             .expect("complete")
     };
+    let stream = StreamSpecification::builder()
+        .stream_enabled(true)
+        .stream_view_type(StreamViewType::NewImage);
     client
         .create_table()
         .table_name(TABLE)
@@ -60,6 +63,7 @@ pub async fn table_is_made(client: &Client) {
         .key_schema(element("pk", KeyType::Hash))
         .key_schema(element("sk", KeyType::Range))
         .billing_mode(BillingMode::PayPerRequest)
+        .stream_specification(stream.build().expect("complete"))
         .send()
         .await
         .expect("CreateTable");

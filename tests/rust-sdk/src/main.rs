@@ -4,6 +4,7 @@
 //! usual variables; ends with status 0 once every answer was the expected one.
 
 mod expectations;
+mod stream;
 
 use std::time::Duration;
 
@@ -26,23 +27,39 @@ async fn main() {
     expectations::transaction_is_all_or_nothing(&client).await;
     expectations::statement_is_executed(&client).await;
     expectations::what_is_absent_is_modelled(&client).await;
+    stream::first_write_is_its_first_record(&streams_client()).await;
     expectations::table_is_deleted(&client).await;
     println!("all answers were as expected");
 }
 
-fn client() -> Client {
-    let variable = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set"));
-    let credentials = Credentials::new(
+fn variable(name: &str) -> String {
+    std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set"))
+}
+
+fn credentials() -> Credentials {
+    Credentials::new(
         variable("AWS_ACCESS_KEY_ID"),
         variable("AWS_SECRET_ACCESS_KEY"),
         None,
         None,
         "environment",
-    );
+    )
+}
+
+fn streams_client() -> aws_sdk_dynamodbstreams::Client {
+    let config = aws_sdk_dynamodbstreams::Config::builder()
+        .region(Region::new(variable("AWS_REGION")))
+        .endpoint_url(variable("AWS_ENDPOINT_URL"))
+        .credentials_provider(credentials())
+        .http_client(aws_smithy_http_client::Builder::new().build_http());
+    aws_sdk_dynamodbstreams::Client::from_conf(config.build())
+}
+
+fn client() -> Client {
     let config = Config::builder()
         .region(Region::new(variable("AWS_REGION")))
         .endpoint_url(variable("AWS_ENDPOINT_URL"))
-        .credentials_provider(credentials)
+        .credentials_provider(credentials())
         .http_client(aws_smithy_http_client::Builder::new().build_http())
         .retry_config(RetryConfig::standard().with_max_attempts(5))
         .timeout_config(

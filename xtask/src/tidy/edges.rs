@@ -41,6 +41,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("quorate-volume-fs", &["quorate-volume"]),
     ("quorate-dynamo-lang", &[]),
+    ("quorate-dynamo-files", &["quorate-dynamo-lang"]),
     (
         "quorate-dynamo-store",
         &["quorate-journal", "quorate-dynamo-lang"],
@@ -85,6 +86,8 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-region",
             "quorate-consensus",
             "quorate-control",
+            "quorate-archive",
+            "quorate-dynamo-files",
             "quorate-dynamo-lang",
             "quorate-dynamo-store",
         ],

@@ -40,6 +40,7 @@ const DATA_SUFFIX: &str = ".data";
 #[derive(Clone)]
 pub struct Archive {
     inner: Arc<Inner>,
+    config: Arc<ArchiveConfig>,
 }
 
 struct Inner {
@@ -99,6 +100,7 @@ impl Archive {
         };
         Ok(Archive {
             inner: Arc::new(inner),
+            config: Arc::new(config.clone()),
         })
     }
 
@@ -112,6 +114,10 @@ impl Archive {
         let found = found.ok_or_else(|| ArchiveError::NotFound { name: name.clone() })?;
         self.sync_way(&self.description_key(name)).await?;
         Ok(found.info)
+    }
+
+    pub(crate) fn config(&self) -> &ArchiveConfig {
+        &self.config
     }
 
     pub(crate) fn store(&self) -> &dyn ObjectStore {
@@ -275,7 +281,7 @@ impl Inner {
     }
 }
 
-fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveError> {
+pub(crate) fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveError> {
     // Fails only when the process has chosen already, which is as good.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let credentials = Credentials::load(config)?;

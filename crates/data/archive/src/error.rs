@@ -16,6 +16,12 @@ pub enum ArchiveError {
         /// The name that was asked for.
         name: ObjectName,
     },
+    /// A user's bucket is not there.
+    #[error("The specified bucket does not exist: {place}")]
+    NoBucket {
+        /// Its name, or the folder that would stand for it.
+        place: String,
+    },
     /// An object has this name already: objects never change.
     #[error("the archive has an object `{name}` already")]
     AlreadyThere {

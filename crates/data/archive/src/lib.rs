@@ -6,6 +6,7 @@
 
 mod archive;
 mod bounds;
+mod bucket;
 mod config;
 mod copy;
 mod credentials;
@@ -22,6 +23,7 @@ mod summing;
 
 pub use archive::Archive;
 pub use bounds::{NAME_BYTES_MAX, OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
+pub use bucket::{Bucket, is_bucket_name};
 pub use config::{ArchiveConfig, S3Config};
 pub use error::ArchiveError;
 pub use info::{ObjectInfo, Sha256Sum};

@@ -310,3 +310,24 @@ async fn failures_of_the_server_are_told_apart_and_show_no_secret() {
         "{shown}"
     );
 }
+
+#[tokio::test]
+async fn a_users_bucket_has_plain_objects() {
+    let stage = Stage::set().await;
+    let bucket = stage.archive.bucket("backups").unwrap();
+    for key in ["in/orders-1.csv", "in/other.csv"] {
+        bucket.put(key, key.into()).await.unwrap();
+    }
+    assert_eq!(stage.keys(), ["in/orders-1.csv", "in/other.csv"]);
+    assert_eq!(bucket.list("in/ord").await.unwrap(), ["in/orders-1.csv"]);
+    let file = bucket
+        .fetch("in/other.csv", stage.folder.path())
+        .await
+        .unwrap();
+    assert_eq!(std::io::read_to_string(file).unwrap(), "in/other.csv");
+    let absent = stage.archive.bucket("absent").unwrap().list("").await;
+    assert!(
+        matches!(absent, Err(ArchiveError::NoBucket { .. })),
+        "{absent:?}"
+    );
+}

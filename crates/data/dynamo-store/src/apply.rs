@@ -49,7 +49,10 @@ impl Work<'_> {
         match effect {
             Effect::Write(write) => self.apply_write(write),
             Effect::Prepare(prepare) => self.apply_prepare(prepare),
-            Effect::Commit { txn } => self.apply_commit(txn),
+            Effect::Commit { txn } => self.apply_commit(txn, None),
+            Effect::CommitAt { txn, stamp_ms } => self.apply_commit(txn, Some(stamp_ms)),
+            Effect::SetTaps { taps, clock_ms } => Ok(self.apply_taps(taps, clock_ms)),
+            Effect::Release { taps } => Ok(self.apply_release(&taps)),
             Effect::Abort { txn } => self.apply_abort(txn),
             Effect::TrimOutbox { upto } => self.apply_trim(upto),
             Effect::IndexBatch { source, entries } => self.apply_batch(source, entries),
@@ -93,6 +96,7 @@ impl Work<'_> {
         if write.revision != self.described.revision {
             return Ok(Outcome::Stale);
         }
+        self.note_change(&write, None)?;
         self.write(write)?;
         Ok(Outcome::Applied)
     }

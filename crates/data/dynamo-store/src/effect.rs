@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
+use crate::changes::{Sequence, TapId, Taps};
 use crate::error::StoreError;
 use crate::record;
 use crate::spec::{GlobalIndex, PartitionId, SourceId, TxnId, position_of};
@@ -19,7 +20,7 @@ pub enum Effect {
     Write(WriteEffect),
     /// Items locked for a transaction; made by `prepare`.
     Prepare(PrepareEffect),
-    /// The transaction's writes take place.
+    /// The transaction's writes take place. Logs of format 1 have this in place of `CommitAt`.
     Commit {
         /// Which.
         txn: TxnId,
@@ -72,6 +73,25 @@ pub enum Effect {
         after: Option<Vec<u8>>,
         /// How many items at most.
         limit: u32,
+    },
+    /// As `Commit`, with the stamp that the transaction has in all its partitions.
+    CommitAt {
+        /// Which.
+        txn: TxnId,
+        /// The stamp.
+        stamp_ms: u64,
+    },
+    /// Other taps, unless the partition knows of a later list.
+    SetTaps {
+        /// All taps of the table.
+        taps: Taps,
+        /// Later writes have no stamp below this.
+        clock_ms: u64,
+    },
+    /// Removes some of the changes that no tap needs.
+    Release {
+        /// Taps that no longer need what lies before a place.
+        taps: Vec<(TapId, Sequence)>,
     },
 }
 

@@ -132,7 +132,9 @@ impl Evaluation<'_> {
         let change = self.change(op, old_item)?;
         let new_item = change.item.as_deref();
         let new_bytes = new_item.map_or(0, item_bytes);
-        self.check_item(new_item, new_bytes, change.is_update)?;
+        if !matches!(op, WriteOp::Restore { .. }) {
+            self.check_item(new_item, new_bytes, change.is_update)?;
+        }
         let mut answer = WriteAnswer {
             old_bytes: old.as_ref().map_or(0, |record| record.bytes as usize),
             new_bytes,
@@ -166,7 +168,9 @@ impl Evaluation<'_> {
             return Err(WriteError::WrongPartition);
         }
         match op {
-            WriteOp::Put { item, .. } => spec.schema.check_item(item)?,
+            WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
+                spec.schema.check_item(item)?
+            }
             other => spec.schema.check_key(other.key())?,
         }
         let parts = spec.schema.encode(op.key());
@@ -223,7 +227,9 @@ impl Evaluation<'_> {
 
     fn change<'o>(&self, op: &'o WriteOp, old: Option<&Item>) -> Result<Change<'o>, WriteError> {
         Ok(match op {
-            WriteOp::Put { item, .. } => Change::to(Some(Cow::Borrowed(item))),
+            WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
+                Change::to(Some(Cow::Borrowed(item)))
+            }
             WriteOp::Delete { .. } => Change::to(None),
             WriteOp::Check { .. } => Change::to(old.cloned().map(Cow::Owned)),
             WriteOp::Expire { now_s, .. } => {

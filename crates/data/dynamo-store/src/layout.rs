@@ -6,11 +6,13 @@
 //! 00 [partition 8] 02 [sequence 8]           outbox
 //! 00 [partition 8] 03 [source partition 8]   what came from a source
 //! 00 [partition 8] 04 [transaction 16]       a prepared transaction
+//! 00 [partition 8] 05                        its taps and shards (format 2)
 //! 01 [table 8] 00 [position 8] [hash] [range]                   an item
 //! 01 [table 8] 01 [position 8] [hash] [range]                   a lock
 //! 01 [table 8] 02 [position 8] [hash]                           an item collection's bytes
 //! 01 [table 8] 03 [expiry 8] [position 8] [hash] [range]        an item that expires
 //! 01 [table 8] 04 [index 2] [position 8] [hash] [index range] [range]   a local index's row
+//! 02 [partition 8] [sequence 8]              a change (format 2)
 //! ```
 //!
 //! Items stand by table and position, not by partition: a split moves none. All is in one keyspace because the database
@@ -18,15 +20,18 @@
 
 use quorate_dynamo_lang::key_codec::after_prefix;
 
+use crate::changes::Sequence;
 use crate::spec::{HashRange, PartitionId, TableKey, TxnId};
 
 const PARTITIONS: u8 = 0;
 const ROWS: u8 = 1;
+const CHANGES: u8 = 2;
 const SPEC: u8 = 0;
 const HEAD: u8 = 1;
 const OUTBOX: u8 = 2;
 const SOURCES: u8 = 3;
 const TRANSACTIONS: u8 = 4;
+const CHANGE_LOG: u8 = 5;
 
 /// The kinds of rows that a table has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,6 +136,19 @@ pub(crate) fn transactions(id: PartitionId) -> Vec<u8> {
 
 pub(crate) fn transaction_row(id: PartitionId, txn: TxnId) -> Vec<u8> {
     of_partition(id, TRANSACTIONS, &txn.0.to_be_bytes())
+}
+
+pub(crate) fn change_log_row(id: PartitionId) -> Vec<u8> {
+    of_partition(id, CHANGE_LOG, &[])
+}
+
+/// Apart from the rows about partitions, which each start reads through.
+pub(crate) fn changes(id: PartitionId) -> Vec<u8> {
+    [&[CHANGES][..], &id.0.to_be_bytes()].concat()
+}
+
+pub(crate) fn change_row(id: PartitionId, sequence: Sequence) -> Vec<u8> {
+    [&changes(id)[..], &sequence.0.to_be_bytes()].concat()
 }
 
 /// What all rows about partitions start with.

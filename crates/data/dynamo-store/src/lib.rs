@@ -12,6 +12,7 @@
 
 mod apply;
 mod bytes;
+mod changes;
 mod derive;
 mod effect;
 mod error;
@@ -21,6 +22,7 @@ mod index_batch;
 mod latch;
 mod layout;
 mod limits;
+mod net_changes;
 mod page;
 mod partition;
 mod query;
@@ -39,11 +41,15 @@ mod write;
 #[cfg(test)]
 mod tests;
 
+pub use changes::{
+    Change, ChangeLog, ChangePage, Extent, Image, Sequence, Shard, ShardId, Tap, TapId, Taps,
+};
 pub use effect::{Effect, OutboxEntry, Outcome};
 pub use error::{ReadError, StoreError, WriteError};
 pub use expected::Expected;
 pub use latch::{Latch, LatchTimeout};
 pub use limits::Limits;
+pub use net_changes::NetChanges;
 pub use page::{IndexRef, Page, Wanted};
 pub use partition::{Partition, PartitionStats, ReadItem};
 pub use query::QueryPlan;

@@ -97,9 +97,14 @@ pub(crate) fn decode_key(
     index: IndexRef,
     key: &[u8],
 ) -> Result<Item, StoreError> {
+    decode_parts(&schemas(spec, index), key)
+}
+
+/// The attributes of these keys, whose values make up a row's key in this order.
+pub(crate) fn decode_parts(schemas: &[KeySchema], key: &[u8]) -> Result<Item, StoreError> {
     let mut rest = key.get(8..).ok_or(StoreError::Damaged("row key"))?;
     let mut item = Item::new();
-    for schema in schemas(spec, index) {
+    for schema in schemas {
         for (name, kind) in schema.attributes() {
             let value = key_codec::decode(kind, &mut rest);
             let value = value.map_err(|_| StoreError::Damaged("row key"))?;

@@ -12,6 +12,7 @@ use quorate_journal::Database;
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
+use crate::changes::ChangeLog;
 use crate::error::{ReadError, StoreError};
 use crate::expected::{Expected, Images};
 use crate::latch::{Latch, LatchTable, LatchTimeout};
@@ -63,6 +64,9 @@ pub(crate) struct Head {
     pub(crate) outbox_len: u64,
     /// Keys that transactions hold.
     pub(crate) locks: u64,
+    /// Stored in a row of its own, which a partition that was never tapped does not have.
+    #[serde(skip)]
+    pub(crate) log: ChangeLog,
 }
 
 impl Head {
@@ -75,6 +79,7 @@ impl Head {
             outbox_next: 1,
             outbox_len: 0,
             locks: 0,
+            log: ChangeLog::default(),
         }
     }
 }

@@ -70,16 +70,21 @@ pub(crate) fn remove_own(shared: &Shared, id: PartitionId) -> Result<(), StoreEr
     for prefix in own_prefixes(id) {
         for row in shared.rows.prefix(prefix) {
             batch.remove(&shared.rows, row.key()?);
+            if batch.len() >= BATCH_ROWS {
+                std::mem::replace(&mut batch, shared.db.batch()).commit()?;
+            }
         }
     }
     Ok(batch.commit()?)
 }
 
-pub(crate) fn own_prefixes(id: PartitionId) -> [Vec<u8>; 3] {
+pub(crate) fn own_prefixes(id: PartitionId) -> [Vec<u8>; 5] {
     [
         layout::outbox(id),
         layout::sources(id),
         layout::transactions(id),
+        layout::change_log_row(id),
+        layout::changes(id),
     ]
 }
 

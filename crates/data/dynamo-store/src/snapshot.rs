@@ -1,7 +1,7 @@
 //! A partition as a stream of bytes: written at one moment, read in place of what is there.
 //!
 //! ```text
-//! "QDPS"  version 1   frames   0 (4 bytes)   XXH3 of all before (8 bytes)
+//! "QDPS"  version 1 or 2   frames   0 (4 bytes)   XXH3 of all before (8 bytes)
 //! frame:  length (4)  bytes
 //! the first frame: what the partition is, and its head; the others: rows, each key and value behind its length (4)
 //! ```
@@ -16,6 +16,7 @@ use fjall::{Readable, Snapshot};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::bytes::Bytes;
+use crate::changes::ChangeLog;
 use crate::error::StoreError;
 use crate::layout::{self, Space};
 use crate::partition::{Described, Head, Inner, Partition, State, Status};
@@ -25,6 +26,8 @@ use crate::spec::{PartitionSpec, position_of};
 
 const MAGIC: [u8; 4] = *b"QDPS";
 const VERSION: u8 = 1;
+/// The same, with rows of changes among the others.
+const VERSION_TAPPED: u8 = 2;
 /// Bytes after which a frame is written.
 const FRAME_BYTES: usize = 256 * 1_024;
 /// The longest frame that is read: one row may come on top, and an item has at most 400 KB.
@@ -47,7 +50,8 @@ impl Partition {
             frame: Vec::with_capacity(FRAME_BYTES),
         };
         out.write(&MAGIC)?;
-        out.write(&[VERSION])?;
+        let is_tapped = state.head.log.is_used();
+        out.write(&[if is_tapped { VERSION_TAPPED } else { VERSION }])?;
         out.frame = record::encode(&(&*state.described, &state.head));
         out.end_frame()?;
         write_rows(inner, &state, &moment, &mut out)?;
@@ -83,6 +87,7 @@ impl Partition {
             inner.load_rows(&described.spec, &frame)?;
         }
         source.end()?;
+        head.log = ChangeLog::load(&inner.shared, inner.id)?;
         head.status = Status::Serving;
         head.mark = Some(Bytes(mark.to_vec()));
         Ok(inner.note(&described, &head, true)?)
@@ -161,7 +166,10 @@ impl Source<'_> {
     }
 
     fn begin(&mut self) -> Result<(Described, Head), StoreError> {
-        if self.read(5)? != [MAGIC.as_slice(), &[VERSION]].concat() {
+        if !matches!(
+            self.read(5)?.strip_prefix(&MAGIC),
+            Some([VERSION | VERSION_TAPPED])
+        ) {
             return Err(StoreError::Damaged("snapshot's beginning"));
         }
         let first = self.frame()?;

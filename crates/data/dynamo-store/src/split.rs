@@ -133,6 +133,7 @@ impl Work<'_> {
         self.head.items -= head.items;
         self.head.bytes -= head.bytes;
         self.describe(left);
+        head.log = self.split_changes(right);
         self.move_outbox(at, right, &mut head)?;
         self.move_transactions(at, right, &mut head)?;
         for (row, value) in self.prefix(&layout::sources(self.inner.id))? {

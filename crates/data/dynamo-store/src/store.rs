@@ -13,6 +13,7 @@ use fjall::KeyspaceCreateOptions;
 
 use quorate_journal::Database;
 
+use crate::changes::ChangeLog;
 use crate::error::StoreError;
 use crate::layout;
 use crate::limits::Limits;
@@ -98,7 +99,8 @@ impl Store {
             let spec = read(layout::spec_row(id))?.ok_or(StoreError::Damaged("partition"))?;
             let head = read(layout::head_row(id))?.ok_or(StoreError::Damaged("head"))?;
             let described: Described = record::decode(&spec, "partition")?;
-            let head: Head = record::decode(&head, "head")?;
+            let mut head: Head = record::decode(&head, "head")?;
+            head.log = ChangeLog::load(&self.shared, id)?;
             if head.status == Status::Removing {
                 range_rows::remove_partition(&self.shared, id, &described.spec)?;
                 continue;

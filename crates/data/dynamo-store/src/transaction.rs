@@ -140,11 +140,16 @@ impl Work<'_> {
         Ok(Outcome::Applied)
     }
 
-    pub(crate) fn apply_commit(&mut self, txn: TxnId) -> Result<Outcome, StoreError> {
+    pub(crate) fn apply_commit(
+        &mut self,
+        txn: TxnId,
+        stamp_ms: Option<u64>,
+    ) -> Result<Outcome, StoreError> {
         let Some(record) = self.unlock(txn)? else {
             return Ok(Outcome::Ignored);
         };
         for write in record.writes {
+            self.note_change(&write, stamp_ms)?;
             self.write(write)?;
         }
         Ok(Outcome::Applied)

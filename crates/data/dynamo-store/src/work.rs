@@ -109,14 +109,19 @@ impl<'a> Work<'a> {
             }
         }
         let id = self.inner.id;
-        batch.insert(rows, layout::head_row(id), record::encode(&self.head));
+        let born = self.born.iter().map(|(id, _, head)| (*id, head));
+        for (id, head) in born.chain([(id, &self.head)]) {
+            batch.insert(rows, layout::head_row(id), record::encode(head));
+            if head.log.is_used() {
+                batch.insert(rows, layout::change_log_row(id), record::encode(&head.log));
+            }
+        }
         if self.described_changed {
             let row = layout::spec_row(id);
             batch.insert(rows, row, record::encode(&*self.described));
         }
-        for (id, described, head) in &self.born {
+        for (id, described, _) in &self.born {
             batch.insert(rows, layout::spec_row(*id), record::encode(described));
-            batch.insert(rows, layout::head_row(*id), record::encode(head));
         }
         batch.commit()?;
         self.inner.set_state(self.described, self.head);

@@ -45,6 +45,11 @@ pub enum WriteOp {
         /// Seconds since 1970.
         now_s: u64,
     },
+    /// A put of an item from a backup. It may be older than an index whose key it does not fit, and is taken all the same.
+    Restore {
+        /// The whole item.
+        item: Item,
+    },
 }
 
 impl WriteOp {
@@ -52,7 +57,7 @@ impl WriteOp {
     #[must_use]
     pub fn key(&self) -> &Item {
         match self {
-            WriteOp::Put { item, .. } => item,
+            WriteOp::Put { item, .. } | WriteOp::Restore { item } => item,
             WriteOp::Delete { key, .. }
             | WriteOp::Update { key, .. }
             | WriteOp::Check { key, .. }
@@ -66,7 +71,7 @@ impl WriteOp {
             | WriteOp::Delete { condition, .. }
             | WriteOp::Update { condition, .. } => condition.as_ref(),
             WriteOp::Check { condition, .. } => Some(condition),
-            WriteOp::Expire { .. } => None,
+            WriteOp::Expire { .. } | WriteOp::Restore { .. } => None,
         }
     }
 }

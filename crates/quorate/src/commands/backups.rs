@@ -4,7 +4,8 @@ use serde::Serialize;
 
 use quorate_backup::Restorable;
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::Stored;
+use quorate_control::{Catalog, Stored};
+use quorate_dynamodb::model::{Backup, BackupKind, BackupState, Filling, TableRecord};
 use quorate_rds::clusters::backup as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
@@ -26,7 +27,7 @@ struct BackupRow {
     proved_at: Option<UnixMillis>,
     /// How long that took.
     proved_in_ms: Option<u64>,
-    /// Why the last test failed, if it did.
+    /// Why the last test failed, or the last step of a table's backup.
     failure: Option<String>,
 }
 
@@ -45,7 +46,37 @@ impl BackupRow {
     }
 }
 
-/// Shows the automated backups of instances and clusters.
+/// The continuous backups of tables, and the other backups and restores that are in trouble.
+async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec<BackupRow>> {
+    let row = |id, failure| BackupRow {
+        failure,
+        ..BackupRow::new(region, id, String::from("dynamodb"), &[])
+    };
+    let mut rows = Vec::new();
+    for Stored { record, .. } in catalog.list::<Backup>().await? {
+        let goes_on =
+            record.state == BackupState::Open && matches!(record.kind, BackupKind::Continuous(_));
+        let (earliest, latest) = goes_on.then(|| record.window(UnixMillis::now())).unzip();
+        if goes_on || record.trouble.is_some() {
+            rows.push(BackupRow {
+                earliest,
+                latest,
+                ..row(record.table_name, record.trouble)
+            });
+        }
+    }
+    for Stored { id, record, .. } in catalog.list::<TableRecord>().await? {
+        if let Some(Filling::Restore {
+            trouble: Some(why), ..
+        }) = record.filling
+        {
+            rows.push(row(id, Some(format!("it is not restored: {why}"))));
+        }
+    }
+    Ok(rows)
+}
+
+/// Shows the automated backups of instances, clusters and tables.
 pub(crate) async fn show_backups(args: ShowArgs) -> anyhow::Result<()> {
     let now = UnixMillis::now();
     let mut rows = Vec::new();
@@ -82,6 +113,7 @@ pub(crate) async fn show_backups(args: ShowArgs) -> anyhow::Result<()> {
                 &stretches,
             ));
         }
+        rows.extend(of_tables(region.name(), &catalog).await?);
     }
     if args.json {
         return print_json(&rows);

@@ -13,6 +13,7 @@ use quorate_dynamo_lang::{
 };
 use quorate_dynamo_store::{TxnId, WriteOp};
 
+use crate::messages::Decision;
 use crate::model::{
     AttributeDefinition, Billing, IndexNumber, KeyElement, KeyRole, TableClass, TableNumber,
     TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
@@ -27,6 +28,8 @@ pub(crate) const KEY: &str = "id";
 pub(crate) const EXPIRES: &str = "expires";
 /// What was decided: true for commit.
 const COMMIT: &str = "commit";
+/// A commit's stamp. Decisions of format 1 have none; no partition was tapped then.
+const STAMP: &str = "stamp";
 /// What a token was used for: the digest of the request's bytes.
 const FINGERPRINT: &str = "fingerprint";
 /// The digest of the request's content. Records of older gateways have none.
@@ -99,6 +102,8 @@ pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
         }),
         resource_policy: None,
         resource_policy_revision: 0,
+        taps: Default::default(),
+        filling: None,
     }
 }
 
@@ -150,12 +155,18 @@ fn condition(text: &str, values: Option<Item>) -> Condition {
 }
 
 /// The write that decides, unless it is decided.
-pub(crate) fn decide(txn: TxnId, commit: bool, now_s: u64) -> WriteOp {
+pub(crate) fn decide(txn: TxnId, decision: Decision, now_s: u64) -> WriteOp {
     let mut item = key(&decision_id(txn));
-    item.insert(COMMIT.to_owned(), AttributeValue::Bool(commit));
-    if !commit {
-        item.insert(EXPIRES.to_owned(), second(now_s + ABORT_KEPT_S));
-    }
+    item.insert(
+        COMMIT.to_owned(),
+        AttributeValue::Bool(decision != Decision::Abort),
+    );
+    match decision {
+        Decision::Abort => item.insert(EXPIRES.to_owned(), second(now_s + ABORT_KEPT_S)),
+        Decision::Commit { stamp_ms } => {
+            item.insert(STAMP.to_owned(), AttributeValue::N(number(stamp_ms)))
+        }
+    };
     WriteOp::Put {
         item,
         condition: Some(condition("attribute_not_exists(id)", None)),
@@ -163,8 +174,17 @@ pub(crate) fn decide(txn: TxnId, commit: bool, now_s: u64) -> WriteOp {
 }
 
 /// What a decision's item says.
-pub(crate) fn decided(item: &Item) -> bool {
-    item.get(COMMIT) == Some(&AttributeValue::Bool(true))
+pub(crate) fn decided(item: &Item) -> Decision {
+    if item.get(COMMIT) != Some(&AttributeValue::Bool(true)) {
+        return Decision::Abort;
+    }
+    let stamp_ms = match item.get(STAMP) {
+        Some(AttributeValue::N(stamp)) => stamp.to_string().parse().ok(),
+        _ => None,
+    };
+    Decision::Commit {
+        stamp_ms: stamp_ms.unwrap_or(0),
+    }
 }
 
 /// The write that forgets a decision that every partition has carried out.
@@ -207,10 +227,14 @@ mod tests {
     #[test]
     fn the_conditions_and_keys_are_well_formed() {
         let txn = TxnId(7);
-        let WriteOp::Put { item, condition } = decide(txn, false, 100) else {
+        let WriteOp::Put { item, condition } = decide(txn, Decision::Abort, 100) else {
             panic!("a decision is put")
         };
-        assert!(!decided(&item));
+        assert_eq!(decided(&item), Decision::Abort);
+        let commit = Decision::Commit {
+            stamp_ms: 1_798_000_000_000,
+        };
+        assert_eq!(decided(decide(txn, commit, 100).key()), commit);
         assert!(condition.unwrap().eval(None));
         assert_eq!(position(&decision_id(txn)).table, TABLE);
         assert!(is_internal(TABLE));

@@ -4,6 +4,7 @@
 //! (`control`), its bytes (`region`) or a request's signature (`wire`).
 
 pub mod api;
+pub mod backups;
 pub mod controller;
 pub mod host;
 mod ledger;

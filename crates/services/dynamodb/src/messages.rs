@@ -1,11 +1,14 @@
 //! What gateways and nodes say to each other about a partition.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Serialize};
 
-use quorate_base::NodeId;
+use quorate_base::{NodeId, UnixMillis};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    OutboxEntry, Page, QueryPlan, ScanPlan, SourceId, TxnId, WriteAnswer, WriteError, WriteOp,
+    Change, ChangePage, Extent, OutboxEntry, Page, QueryPlan, ScanPlan, Sequence, ShardId,
+    SourceId, TapId, Taps, TxnId, WriteAnswer, WriteError, WriteOp,
 };
 
 use crate::model::{IndexNumber, PartitionNumber};
@@ -55,12 +58,16 @@ pub(crate) enum Op {
     Write { write: Box<WriteOp>, images: bool },
     /// The first half of a transaction: check and lock.
     Prepare { txn: TxnId, writes: Vec<WriteOp> },
-    /// The second half.
-    Finish { txn: TxnId, commit: bool },
+    /// The second half, in the partition that has the position.
+    Finish {
+        txn: TxnId,
+        decision: Decision,
+        position: u64,
+    },
     /// At the ledger: what a transaction comes to, decided by whoever asks first.
     Decide {
         txn: TxnId,
-        commit: bool,
+        wanted: Decision,
         begun_ms: u64,
     },
     /// Changes of a base partition for an index partition, behind those of earlier sources.
@@ -79,6 +86,77 @@ pub(crate) enum Op {
     },
     /// At the leader: that the global indexes have followed, or that they take too long.
     Feed,
+    /// At the leader: something about the changes that taps read.
+    Changes(ChangeOp),
+    /// Writes that fill a table which is being created.
+    Load(Vec<WriteOp>),
+}
+
+/// What a transaction comes to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Decision {
+    Abort,
+    /// The stamp is the same in all partitions, so that a restore has all of the transaction or nothing.
+    Commit {
+        stamp_ms: u64,
+    },
+}
+
+/// What streams and backups ask.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum ChangeOp {
+    /// See `PartitionCalls::extents`.
+    Extent {
+        position: u64,
+        taps: Taps,
+        seal_ms: Option<u64>,
+    },
+    /// Records of a stream.
+    Shard(ShardRead),
+    /// The first changes of a range.
+    Page(Range<Sequence>),
+    /// The tap no longer needs what lies before this.
+    Release(TapId, Sequence),
+    /// Items from this row on.
+    Copy(Vec<u8>),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ShardRead {
+    pub(crate) tap: TapId,
+    pub(crate) shard: ShardId,
+    pub(crate) start: ShardStart,
+    pub(crate) limit: usize,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) enum ShardStart {
+    Oldest,
+    Latest,
+    At(Sequence),
+    Since(UnixMillis),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum ShardPage {
+    Read {
+        page: ChangePage,
+        is_end: bool,
+    },
+    /// There is no such shard.
+    Gone,
+    /// The start is no place of the shard.
+    Outside,
+    /// The start is too old.
+    Trimmed,
+}
+
+/// What became of one write of a load.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Loaded {
+    Done,
+    Invalid(String),
+    Again(String),
 }
 
 /// What a replica says.
@@ -96,18 +174,28 @@ pub(crate) enum Answer {
     Wrote(Box<WriteAnswer>),
     /// The write was refused.
     NotWritten(NotWritten),
-    /// The transaction's writes of this partition are checked and locked; what each will have done.
-    Prepared(Vec<WriteAnswer>),
+    /// The transaction's writes of this partition are checked and locked; what each will have done, and the lowest
+    /// stamp that the partition allows.
+    Prepared(Vec<WriteAnswer>, u64),
     /// They are not: what is wrong with each of them, if anything is.
     NotPrepared(Vec<Option<NotWritten>>),
-    /// What the transaction came to: true for commit.
-    Decided(bool),
+    /// What the transaction came to.
+    Decided(Decision),
     /// Done.
     Done,
     /// How far the replica is.
     Measured(Measured),
     /// Units, or for how long there are none.
     Drawn(Drawn),
+    /// The transaction is ended up to this position. A split may have given the rest to another partition.
+    Finished(u64),
+    Extent(Box<Extent>),
+    Shard(ShardPage),
+    /// None when they are no longer stored.
+    Changes(Option<ChangePage>),
+    /// Items, and the row at which the table goes on.
+    Copied(Vec<Change>, Option<Vec<u8>>),
+    Loaded(Vec<Loaded>),
 }
 
 /// Why a write was refused.

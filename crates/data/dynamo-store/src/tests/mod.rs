@@ -1,5 +1,6 @@
 //! The partition as a whole, on a real database in a folder of its own.
 
+mod changes;
 mod crash;
 mod expected;
 mod fixture;

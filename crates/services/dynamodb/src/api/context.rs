@@ -28,6 +28,11 @@ impl Context<'_> {
         self.arn("dynamodb", format!("table/{name}"))
     }
 
+    /// The ARN of a backup.
+    pub(crate) fn backup_arn(&self, table: &str, id: &str) -> String {
+        format!("{}/backup/{id}", self.table_arn(table))
+    }
+
     /// The ARN of something of the caller's in this region.
     pub(crate) fn arn(&self, service: &str, resource: String) -> String {
         Arn {

@@ -13,6 +13,8 @@ mod items;
 mod partiql;
 mod region;
 mod service;
+mod shown;
+mod streams;
 mod tables;
 
 pub use counters::{BOUNDS_US, Counters, Counts};

@@ -18,6 +18,10 @@ use crate::api::dispatch::dispatch;
 use crate::api::encoding::{pack, unpack};
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
+use crate::api::streams;
+
+/// What the names of the operations of DynamoDB Streams begin with.
+const STREAMS: &str = "DynamoDBStreams_20120810.";
 
 /// DynamoDB, in all regions that this gateway serves.
 pub struct DynamoDbService {
@@ -58,6 +62,9 @@ impl DynamoDbService {
             host: header("host").unwrap_or("localhost"),
         };
         let body = unpack(&call.headers, &call.body)?;
+        if header("x-amz-target").is_some_and(|target| target.starts_with(STREAMS)) {
+            return Box::pin(streams::dispatch(&context, &body)).await;
+        }
         dispatch(operation, &context, &body).await
     }
 }
@@ -65,7 +72,9 @@ impl DynamoDbService {
 /// The operation's name.
 fn operation(call: &Call) -> Option<&str> {
     let target = call.headers.get("x-amz-target")?.to_str().ok()?;
-    target.strip_prefix("DynamoDB_20120810.")
+    target
+        .strip_prefix("DynamoDB_20120810.")
+        .or_else(|| target.strip_prefix(STREAMS))
 }
 
 /// An answer with its headers. The checksum is that of the bytes on the wire.

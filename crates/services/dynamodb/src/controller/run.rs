@@ -21,6 +21,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 pub struct ControllerConfig {
     /// How long a node may stay away before its replicas go elsewhere.
     pub replace_after: Duration,
+    /// How long a stream that was switched off can still be read.
+    pub stream_retention_ms: u64,
 }
 
 /// Decides about tables, and where the replicas of their partitions are.
@@ -93,6 +95,29 @@ impl TableController {
         Ok(())
     }
 
+    /// Forgets the streams whose last records have grown too old.
+    fn plan_streams(&self) -> Vec<Plan> {
+        let before = UnixMillis(
+            UnixMillis::now()
+                .0
+                .saturating_sub(self.config.stream_retention_ms),
+        );
+        let plan = |table: &Stored<TableRecord>| {
+            let mut taps = table.record.taps.clone();
+            taps.forget_streams(before).then(|| Plan {
+                txn: Txn::new().replace(
+                    table,
+                    &TableRecord {
+                        taps,
+                        ..table.record.clone()
+                    },
+                ),
+                what: format!("{}: an old stream is forgotten", table.id),
+            })
+        };
+        self.tables.iter().filter_map(|table| plan(table)).collect()
+    }
+
     /// The replicas that are to be put elsewhere, or refilled.
     fn plan_moves(&self, nodes: &Nodes, placement: &mut Placement, plans: &mut Vec<Plan>) {
         let partitions = || self.partitions.iter();
@@ -132,7 +157,7 @@ impl Controller for TableController {
         let nodes = self.nodes(&roster);
         if !records_changed && settled.as_ref() == Some(&nodes) {
             self.settled = settled;
-            return Ok(Vec::new());
+            return Ok(self.plan_streams());
         }
         let all = self.partitions.iter().map(|p| &p.record);
         let mut placement = Placement::new(&placeable(&nodes), all).with_homes(homes(&nodes));

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! CREATING --place--> (partitions Creating) --all serve--> ACTIVE <--> UPDATING
-//! ACTIVE/UPDATING --DeleteTable--> DELETING --partitions removed--> record removed
+//! ACTIVE/UPDATING --DeleteTable--> DELETING --backups ended, partitions removed--> record removed
 //!
 //! global index: CREATING --place--> --all serve--> backfilling --all base partitions have filled it--> ACTIVE
 //!               DELETING --partitions removed--> gone
@@ -134,6 +134,9 @@ struct Step<'a> {
 
 impl Step<'_> {
     fn take_apart(&mut self) {
+        if self.record.taps.is_backed_up() {
+            return;
+        }
         if self.partitions.is_empty() {
             self.changes.push(TableChange::Remove);
         }
@@ -150,12 +153,8 @@ impl Step<'_> {
         for (number, throughput) in own.into_iter().chain(indexes) {
             serving &= self.serves_or_place(number, throughput);
         }
-        if serving {
-            // There were no items before these indexes, so they are filled as they are.
-            for index in &mut self.record.global_indexes {
-                index.status = IndexStatus::Active;
-            }
-            self.record.status = TableStatus::Active;
+        if serving && table.filling.is_none() {
+            self.record.activate();
         }
     }
 

@@ -22,9 +22,11 @@ use crate::host::replica::{Described, Replica};
 use crate::host::replicas::Replicas;
 use crate::host::spec::{fed_indexes, ttl_attribute};
 use crate::host::splits::Reason;
-use crate::host::{feed, moves, splits, transactions};
+use crate::host::{changes, feed, moves, splits, transactions};
 use crate::messages::Refusal;
-use crate::model::{IndexNumber, PartitionNumber, PartitionRecord, PartitionState, TableRecord};
+use crate::model::{
+    IndexNumber, PartitionNumber, PartitionRecord, PartitionState, TableRecord, TableTaps,
+};
 use crate::routing::{PartitionCalls, RouteError};
 
 /// Pause between two looks for expired items of one partition.
@@ -73,6 +75,8 @@ pub(crate) struct Reach {
     pub(crate) replicas: Arc<Replicas>,
     /// How long global indexes are kept behind.
     pub(crate) eventual_delay: Duration,
+    /// How long streams keep their records.
+    pub(crate) stream_retention: Duration,
 }
 
 /// The duties of a node's replicas.
@@ -118,12 +122,15 @@ impl Duties {
             if moves::is_due(record, &replica) {
                 self.start_move(&replica);
             }
-            if replica.busy.load(Ordering::Acquire) {
-                continue;
-            }
             let Some(table) = known.stored_table_of(record) else {
                 continue;
             };
+            if record.index == IndexNumber::TABLE && !table.record.taps.is_unused() {
+                self.start_trim(&replica, &table.record.taps);
+            }
+            if replica.busy.load(Ordering::Acquire) {
+                continue;
+            }
             let describes = describes(&replica, leadership.term, record, table);
             let expires = self.expiry_due(replica.number, &table.record, record);
             let table = &table.record;
@@ -161,6 +168,30 @@ impl Duties {
                 Ok(false) => {}
                 Err(e) => {
                     tracing::debug!(partition = %replica.number, error = %e, "a move is put off");
+                }
+            }
+        });
+    }
+
+    /// Keeps taps and changes as the table says, beside the other duties: a backfill may take hours.
+    fn start_trim(&self, replica: &Arc<Replica>, taps: &TableTaps) {
+        if replica.trims.load(Ordering::Acquire) {
+            return;
+        }
+        let Some(due) =
+            changes::upkeep(&replica.partition, taps, self.reach.stream_retention).transpose()
+        else {
+            return;
+        };
+        replica.trims.store(true, Ordering::Release);
+        let (replica, bell) = (replica.clone(), self.bell.clone());
+        tokio::spawn(async move {
+            let done: Result<(), DutyError> = async { Ok(replica.carry_out(&due?).await?) }.await;
+            replica.trims.store(false, Ordering::Release);
+            match done {
+                Ok(()) => bell.notify_one(),
+                Err(e) => {
+                    tracing::debug!(partition = %replica.number, error = %e, "changes are trimmed later")
                 }
             }
         });
@@ -278,6 +309,10 @@ impl Work {
 
     async fn carry_out(&self, reach: &Reach, replica: &Arc<Replica>) -> Result<(), DutyError> {
         if self.reports {
+            if self.record.index == IndexNumber::TABLE && !self.table.taps.is_unused() {
+                // A table that is created with a stream takes no write without it.
+                replica.set_taps(self.table.taps.told(), 0).await?;
+            }
             report_serving(&reach.catalog, replica).await?;
         }
         if self.describes {

@@ -9,6 +9,7 @@
 //!   of one that is before it in the log of the same term, in which none is lost alone.
 //! - A leader evaluates nothing before it has applied all that earlier leaders had committed.
 
+mod changes;
 mod duties;
 mod feed;
 mod heat;

@@ -8,11 +8,13 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
+use quorate_archive::Archive;
 use quorate_consensus::{GroupError, GroupId, Host, Origin, Voter, voter_id};
 use quorate_control::{Catalog, CatalogError, OnEnd, Txn};
 use quorate_dynamo_store::{Partition, PartitionId, Store, StoreError};
 use quorate_region::transport::{Caller, Requester, Router};
 
+use crate::backups::Site;
 use crate::host::duties::{Duties, Reach};
 use crate::host::heat::HeatLimits;
 use crate::host::home;
@@ -22,8 +24,8 @@ use crate::host::removal;
 use crate::host::replica::Replica;
 use crate::host::replicas::Replicas;
 use crate::host::spec::spec_of;
-use crate::messages::{Answer, CENSUS, Census, Counted, PARTITION, Question, Refusal};
-use crate::model::{HomeId, NodeHome, PartitionNumber, PartitionRecord, ReplicaRole};
+use crate::messages::{Answer, CENSUS, Census, Counted, Op, PARTITION, Question, Refusal};
+use crate::model::{HomeId, NodeHome, PartitionNumber, PartitionRecord, ReplicaRole, TableRecord};
 use crate::routing::{PartitionCalls, Routes};
 
 /// Longest time between two looks at the catalog and at the partitions that are led here.
@@ -44,6 +46,10 @@ pub struct HostConfig {
     pub split_heat: HeatLimits,
     /// How long replicas that do not lead, and global indexes, are kept behind: for those who want to see it.
     pub eventual_delay: Duration,
+    /// How long streams keep their records.
+    pub stream_retention: Duration,
+    /// Whether the node has an archive.
+    pub has_archive: bool,
 }
 
 /// Why a node cannot hold partitions.
@@ -135,7 +141,41 @@ impl PartitionHost {
             .replicas
             .get(question.partition)
             .ok_or(Refusal::Elsewhere)?;
+        if matches!(question.op, Op::Load(_)) {
+            let is_filled = Box::pin(self.is_being_filled(question.partition)).await;
+            if !is_filled.map_err(|e| Refusal::Unavailable(e.to_string()))? {
+                return Err(Refusal::Invalid(String::from("the table has its items")));
+            }
+        }
         replica.answer(question.op).await
+    }
+
+    /// By the catalog's newest word: a job that slept while another one finished must not overwrite what clients have written since.
+    async fn is_being_filled(&self, partition: PartitionNumber) -> Result<bool, CatalogError> {
+        let Some(partition) = self
+            .catalog
+            .read::<PartitionRecord>(&partition.record_id())
+            .await?
+        else {
+            return Ok(false);
+        };
+        let table = self
+            .catalog
+            .view()
+            .read::<TableRecord>(&partition.record.table_name)?;
+        Ok(table.is_some_and(|table| table.record.filling.is_some()))
+    }
+
+    /// This node as the place where tables are backed up.
+    #[must_use]
+    pub fn backup_site(&self, archive: Option<Archive>, base_every: Duration) -> Site {
+        Site {
+            scratch: self.config.folder.join("scratch"),
+            base_every,
+            catalog: self.catalog.clone(),
+            calls: self.calls.clone(),
+            archive,
+        }
     }
 
     /// What all replicas here are like.
@@ -172,6 +212,7 @@ impl PartitionHost {
             calls: self.calls.clone(),
             replicas: self.replicas.clone(),
             eventual_delay: self.config.eventual_delay,
+            stream_retention: self.config.stream_retention,
         };
         let (bytes, heat) = (self.config.split_bytes, self.config.split_heat);
         let mut duties = Duties::new(reach, self.bells.work.clone(), bytes, heat);
@@ -197,7 +238,10 @@ impl PartitionHost {
     /// Tells the catalog what the replicas here are made in; until it is told.
     async fn tell_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
-        let record = NodeHome { home: self.home };
+        let record = NodeHome {
+            home: self.home,
+            has_archive: self.config.has_archive,
+        };
         loop {
             let told = match self.catalog.read::<NodeHome>(node).await {
                 Ok(Some(read)) if read.record == record => return,

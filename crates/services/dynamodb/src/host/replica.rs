@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use quorate_base::{NodeId, Revision};
 use quorate_consensus::{GroupError, HostedGroup, VoterId};
 use quorate_dynamo_lang::{Item, Projection};
-use quorate_dynamo_store::{Effect, Partition, ReadError, ReadItem};
+use quorate_dynamo_store::{Effect, OutboxEntry, Partition, ReadError, ReadItem, SourceId};
 
 use crate::host::heat::Heat;
 use crate::host::settling::{QUORUM_TIMEOUT, Settled};
@@ -40,6 +40,8 @@ pub(crate) struct Replica {
     pub(crate) busy: AtomicBool,
     /// Whether a task changes the group's voters.
     pub(crate) moves: AtomicBool,
+    /// Whether a task brings its taps in line, or removes old changes.
+    pub(crate) trims: AtomicBool,
     /// When the partition was last found to be too large and not to be split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When it was last found to be hot at one position.
@@ -84,6 +86,7 @@ impl Replica {
             joined,
             busy: AtomicBool::new(false),
             moves: AtomicBool::new(false),
+            trims: AtomicBool::new(false),
             indivisible: Mutex::default(),
             indivisible_heat: Mutex::default(),
             heat: Heat::new(Instant::now()),
@@ -129,41 +132,55 @@ impl Replica {
             }
             Op::Write { write, images } => self.write(&write, images).await,
             Op::Prepare { txn, writes } => transactions::prepare(self, txn, &writes).await,
-            Op::Finish { txn, commit } => transactions::finish(self, txn, commit).await,
+            Op::Finish {
+                txn,
+                decision,
+                position,
+            } => transactions::finish_at(self, txn, decision, position).await,
             Op::Decide {
                 txn,
-                commit,
+                wanted,
                 begun_ms,
-            } => transactions::decide(self, txn, commit, begun_ms).await,
+            } => transactions::decide(self, txn, wanted, begun_ms).await,
             Op::Index {
                 fences,
                 source,
                 entries,
-            } => {
-                for entry in &entries {
-                    let bytes = entry.encoded_bytes() as u64;
-                    self.heat.note_write(bytes, || Some(entry.position()));
-                }
-                for source in fences {
-                    // What is not fenced could still be overtaken by what the source sent before.
-                    if self.command(&Effect::Fence { source }).await? != Settled::Done {
-                        return Err(Refusal::Elsewhere);
-                    }
-                }
-                match self
-                    .command(&Effect::IndexBatch { source, entries })
-                    .await?
-                {
-                    Settled::Done => Ok(Answer::Done),
-                    _ => Err(Refusal::Elsewhere),
-                }
-            }
+            } => self.take_entries(fences, source, entries).await,
             Op::Feed => {
                 self.wait_for_feed().await;
                 Ok(Answer::Done)
             }
+            Op::Changes(op) => Box::pin(self.answer_changes(op)).await,
+            Op::Load(writes) => self.load(&writes).await,
             Op::Measure => Ok(Answer::Measured(self.measure())),
             Op::Draw { index, side, draw } => self.draw(index, side, draw),
+        }
+    }
+
+    /// Writes what a base partition sends to this partition of a global index.
+    async fn take_entries(
+        &self,
+        fences: Vec<SourceId>,
+        source: SourceId,
+        entries: Vec<OutboxEntry>,
+    ) -> Result<Answer, Refusal> {
+        for entry in &entries {
+            let bytes = entry.encoded_bytes() as u64;
+            self.heat.note_write(bytes, || Some(entry.position()));
+        }
+        for source in fences {
+            // What is not fenced could still be overtaken by what the source sent before.
+            if self.command(&Effect::Fence { source }).await? != Settled::Done {
+                return Err(Refusal::Elsewhere);
+            }
+        }
+        match self
+            .command(&Effect::IndexBatch { source, entries })
+            .await?
+        {
+            Settled::Done => Ok(Answer::Done),
+            _ => Err(Refusal::Elsewhere),
         }
     }
 
@@ -249,7 +266,7 @@ impl Replica {
     }
 
     /// Reads the state, as fresh as it is asked for.
-    async fn read<T>(
+    pub(super) async fn read<T>(
         &self,
         freshness: Freshness,
         read: impl Fn(&Partition) -> Result<T, ReadError>,

@@ -16,7 +16,9 @@ use tokio::time::Instant;
 
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Txn};
-use quorate_dynamo_store::{Effect, Partition, PartitionId, PartitionStats, SplitPlan, StoreError};
+use quorate_dynamo_store::{
+    Effect, Partition, PartitionId, PartitionStats, SplitPlan, StoreError, Taps,
+};
 
 use crate::host::duties::{DutyError, Reach};
 use crate::host::heat::{Cut, decide_cut};
@@ -99,6 +101,10 @@ pub(crate) async fn drive(
             right_items: plan.right_items,
             right_bytes: plan.right_bytes,
         };
+        if replica.partition.change_log().is_used() {
+            // Shards end and begin by the partition's clock, which stands still while nobody writes.
+            replica.set_taps(Taps::default(), 0).await?;
+        }
         let heir = spread::choose(reach, replica, record);
         reach.replicas.note_heir(right, heir.as_ref());
         replica.command(&split).await?;

@@ -14,7 +14,7 @@ use crate::host::duties::DutyError;
 use crate::host::replica::Replica;
 use crate::host::settling::Settled;
 use crate::ledger;
-use crate::messages::{Answer, NotWritten, Op, Refusal};
+use crate::messages::{Answer, Decision, NotWritten, Op, Refusal};
 use crate::routing::PartitionCalls;
 
 /// Age from which a lock's coordinator is taken for gone.
@@ -50,7 +50,10 @@ pub(crate) async fn prepare(
             replica.heat.note_write(bytes, || Some(key.position()));
         }
         match settling.wait().await?.0 {
-            Settled::Done => return Ok(Answer::Prepared(prepared.answers)),
+            Settled::Done => {
+                let stamp_ms = now.max(replica.partition.change_log().clock_ms);
+                return Ok(Answer::Prepared(prepared.answers, stamp_ms));
+            }
             // Refused: another transaction came first. The next evaluation says so.
             Settled::Again | Settled::Refused => {}
         }
@@ -70,18 +73,32 @@ fn not_prepared(refused: Vec<Option<WriteError>>) -> Result<Answer, Refusal> {
 }
 
 /// Carries out what was decided. Once is as good as twice.
-pub(crate) async fn finish(replica: &Replica, txn: TxnId, commit: bool) -> Result<Answer, Refusal> {
-    let effect = if commit {
-        Effect::Commit { txn }
-    } else {
-        Effect::Abort { txn }
+pub(crate) async fn finish(
+    replica: &Replica,
+    txn: TxnId,
+    decision: Decision,
+) -> Result<(), Refusal> {
+    let effect = match decision {
+        Decision::Commit { stamp_ms } => Effect::CommitAt { txn, stamp_ms },
+        Decision::Abort => Effect::Abort { txn },
     };
-    match replica.command(&effect).await? {
-        Settled::Done => Ok(Answer::Done),
-        Settled::Again | Settled::Refused => Err(Refusal::Unavailable(String::from(
-            "leadership changed while the transaction was ended",
-        ))),
-    }
+    replica.carry_out(&effect).await
+}
+
+/// As `finish`, for a coordinator, which has to learn for which positions it is done.
+pub(crate) async fn finish_at(
+    replica: &Replica,
+    txn: TxnId,
+    decision: Decision,
+    position: u64,
+) -> Result<Answer, Refusal> {
+    finish(replica, txn, decision).await?;
+    // A range only shrinks: what it has now, it had when the transaction ended.
+    let range = replica.partition.spec().range;
+    range
+        .contains(position)
+        .then_some(Answer::Finished(range.last))
+        .ok_or(Refusal::Elsewhere)
 }
 
 /// Decides a transaction, unless it is decided; answers what it came to. A commit that is asked for too long after the
@@ -89,15 +106,15 @@ pub(crate) async fn finish(replica: &Replica, txn: TxnId, commit: bool) -> Resul
 pub(crate) async fn decide(
     replica: &Arc<Replica>,
     txn: TxnId,
-    commit: bool,
+    wanted: Decision,
     begun_ms: u64,
 ) -> Result<Answer, Refusal> {
     let now = UnixMillis::now().0;
     let in_time = now.saturating_sub(begun_ms) < ledger::COMMIT_WITHIN_MS;
-    let commit = commit && in_time;
-    let write = ledger::decide(txn, commit, now / 1_000);
+    let decision = if in_time { wanted } else { Decision::Abort };
+    let write = ledger::decide(txn, decision, now / 1_000);
     match replica.write(&write, false).await? {
-        Answer::Wrote(_) => Ok(Answer::Decided(commit)),
+        Answer::Wrote(_) => Ok(Answer::Decided(decision)),
         Answer::NotWritten(NotWritten::ConditionFailed { old: Some(old) }) => {
             Ok(Answer::Decided(ledger::decided(&old)))
         }
@@ -117,15 +134,15 @@ pub(crate) async fn end_old(
     for lock in replica.partition.locks(now.saturating_sub(LOCK_OLD_MS))? {
         let op = Op::Decide {
             txn: lock.txn,
-            commit: false,
+            wanted: Decision::Abort,
             begun_ms: lock.at_ms,
         };
         let to = ledger::position(&ledger::decision_id(lock.txn)).into();
-        let Answer::Decided(commit) = calls.repeat(&to, op).await? else {
+        let Answer::Decided(decision) = calls.repeat(&to, op).await? else {
             continue;
         };
-        tracing::info!(partition = %replica.number, commit, "ended a transaction whose coordinator is gone");
-        finish(replica, lock.txn, commit).await?;
+        tracing::info!(partition = %replica.number, ?decision, "ended a transaction whose coordinator is gone");
+        finish(replica, lock.txn, decision).await?;
     }
     Ok(())
 }

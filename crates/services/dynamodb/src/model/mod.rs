@@ -1,11 +1,16 @@
 //! What DynamoDB keeps in the catalog: tables and where their partitions are. Items are never there.
 
+mod backup;
 mod ids;
 mod moves;
 mod partition;
 mod schema;
 mod table;
+mod taps;
+mod transfer;
 
+pub use backup::{Backup, BackupKind, BackupMoment, BackupState, Filling};
+pub(crate) use backup::{Base, Chain, DAY_MS, DAYS_MAX, LogEnd};
 pub use ids::{IdCounter, IndexNumber, PartitionNumber, TableNumber};
 pub use moves::{HomeId, Move, MoveStage, NodeHome, ReplicaRole};
 pub use partition::{HashRange, PartitionRecord, PartitionState};
@@ -13,3 +18,5 @@ pub use table::{
     AttributeDefinition, Billing, GlobalIndex, IndexStatus, KeyElement, KeyRole, LocalIndex,
     Projection, TableClass, TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
 };
+pub use taps::{Stream, StreamView, TableTaps};
+pub(crate) use transfer::{BucketPlace, Export, Import, Increment, Tally, Transfer, Way};

@@ -23,6 +23,9 @@ pub struct HomeId(pub u64);
 pub struct NodeHome {
     /// The folder's name for itself.
     pub home: HomeId,
+    /// Whether the node has an archive, without which nothing is backed up.
+    #[serde(default)]
+    pub has_archive: bool,
 }
 
 impl Record for NodeHome {

@@ -9,6 +9,7 @@ use quorate_control::Record;
 use quorate_dynamo_lang::ScalarType;
 
 use crate::model::ids::{IndexNumber, TableNumber};
+use crate::model::{Filling, TableTaps};
 
 /// AWS's `TableStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -216,6 +217,12 @@ pub struct TableRecord {
     /// How often the resource policy was set or removed; AWS's `RevisionId`.
     #[serde(default)]
     pub resource_policy_revision: u64,
+    /// Its streams, and the backups that read its changes.
+    #[serde(default, skip_serializing_if = "TableTaps::is_unused")]
+    pub taps: TableTaps,
+    /// Where its first items come from, until it has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filling: Option<Filling>,
 }
 
 impl TableRecord {
@@ -223,6 +230,14 @@ impl TableRecord {
     #[must_use]
     pub fn global_index(&self, name: &str) -> Option<&GlobalIndex> {
         self.global_indexes.iter().find(|index| index.name == name)
+    }
+
+    /// Ends its creation. There were no items before its indexes, so they are filled as they are.
+    pub(crate) fn activate(&mut self) {
+        for index in &mut self.global_indexes {
+            index.status = IndexStatus::Active;
+        }
+        self.status = TableStatus::Active;
     }
 
     /// Removes the definitions of attributes that no key names any more.

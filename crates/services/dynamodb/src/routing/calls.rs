@@ -10,7 +10,7 @@ use quorate_control::CatalogError;
 use quorate_region::transport::{CallError, Caller};
 
 use crate::messages::{Answer, Freshness, Op, PARTITION, Question, Refusal};
-use crate::model::{IndexNumber, PartitionNumber};
+use crate::model::{IndexNumber, PartitionNumber, TableNumber, TableRecord};
 use crate::routing::eventual::Eventual;
 use crate::routing::routes::{PartitionRoute, Routes, TableRoute, Target};
 use crate::routing::silent::Silent;
@@ -53,6 +53,12 @@ pub enum RouteError {
     Catalog(#[from] CatalogError),
 }
 
+impl RouteError {
+    pub(crate) fn unexpected() -> RouteError {
+        RouteError::Unknown(String::from("a partition answered another question"))
+    }
+}
+
 /// Calls the partitions of one region.
 pub struct PartitionCalls {
     caller: Arc<Caller>,
@@ -76,6 +82,14 @@ pub(crate) enum Destination {
     Position(Position),
     /// A partition by its number.
     Partition(PartitionNumber),
+    /// The partition that has this position of this very table, and of no later one with its name.
+    Within(String, TableNumber, u64),
+}
+
+impl Destination {
+    pub(crate) fn within(name: &str, table: &TableRecord, position: u64) -> Destination {
+        Destination::Within(name.to_owned(), table.number, position)
+    }
 }
 
 impl From<Position> for Destination {
@@ -102,6 +116,19 @@ impl PartitionCalls {
     /// When the catalog's records cannot be read.
     pub fn table(&self, name: &str) -> Result<Option<Arc<TableRoute>>, CatalogError> {
         self.routes.table(name)
+    }
+
+    /// The table of that name, as long as it is the one with that number.
+    pub(crate) fn numbered(
+        &self,
+        name: &str,
+        number: TableNumber,
+    ) -> Result<Arc<TableRoute>, RouteError> {
+        let route = self
+            .routes
+            .table(name)?
+            .filter(|route| route.table.record.number == number);
+        route.ok_or(RouteError::Gone)
     }
 
     /// The node that leads the first partition of a table at this moment, by its own word.
@@ -313,6 +340,10 @@ impl PartitionCalls {
 
     fn find(&self, to: &Destination) -> Result<Arc<PartitionRoute>, RouteError> {
         let route = match to {
+            Destination::Within(name, number, position) => self
+                .numbered(name, *number)?
+                .at(IndexNumber::TABLE, *position)
+                .cloned(),
             Destination::Partition(number) => self.routes.partition(*number)?,
             Destination::Position(Position {
                 table,

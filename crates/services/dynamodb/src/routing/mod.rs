@@ -5,6 +5,7 @@
 
 mod calls;
 mod eventual;
+mod extents;
 mod recent;
 mod routes;
 mod silent;

@@ -5,6 +5,7 @@
 //! that do not satisfy the model; only then it looks at what the request means.
 
 mod body;
+mod checked;
 mod fields;
 mod json;
 mod place;
@@ -12,6 +13,7 @@ mod table_name;
 mod violations;
 
 pub(crate) use body::Body;
+pub(crate) use checked::{below_table, check, required};
 pub(crate) use fields::Fields;
 pub(crate) use json::Json;
 pub(crate) use place::Place;

@@ -252,7 +252,9 @@ fn may_change(record: &TableRecord, index: &GlobalIndex, op: &WriteOp) -> bool {
     match op {
         // The item that is replaced may be in the index although this one is not, but a put into a sparse index that
         // leaves it out is the common case.
-        WriteOp::Put { item, .. } => index.keys.iter().all(|key| item.contains_key(&key.name)),
+        WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
+            index.keys.iter().all(|key| item.contains_key(&key.name))
+        }
         WriteOp::Check { .. } => false,
         WriteOp::Delete { .. } | WriteOp::Expire { .. } => true,
         WriteOp::Update { update, .. } => {

@@ -20,7 +20,7 @@ use crate::api::error::ApiError;
 use crate::api::items::answer::item_value;
 use crate::api::items::cancellation::cancelled_because;
 use crate::ledger;
-use crate::messages::{Answer, NotWritten, Op};
+use crate::messages::{Answer, Decision, NotWritten, Op};
 use crate::model::{IndexNumber, PartitionNumber};
 use crate::routing::{Destination, PartitionCalls, Position, RouteError};
 
@@ -44,6 +44,7 @@ pub(crate) struct Action {
 struct Part {
     places: Vec<usize>,
     to: Destination,
+    positions: Vec<Position>,
     writes: Vec<WriteOp>,
 }
 
@@ -84,10 +85,12 @@ async fn attempt(context: &Context<'_>, actions: &[Action]) -> Result<Tried, Api
     let mut reasons: Vec<Option<NotWritten>> = vec![None; actions.len()];
     let mut again = None;
     let mut refused = false;
+    let mut stamp_ms = 0;
     for (at, prepared) in prepare_all(calls, txn, &parts).await {
         let places = &parts[at].places;
         match prepared {
-            Ok(Answer::Prepared(of_part)) => {
+            Ok(Answer::Prepared(of_part, least_ms)) => {
+                stamp_ms = stamp_ms.max(least_ms);
                 for (place, answer) in places.iter().zip(of_part) {
                     answers[*place] = answer;
                 }
@@ -103,48 +106,58 @@ async fn attempt(context: &Context<'_>, actions: &[Action]) -> Result<Tried, Api
         }
     }
     if refused || again.is_some() {
-        finish_all(calls, txn, &parts, false).await;
+        finish_all(calls, txn, &parts, Decision::Abort).await;
         return Ok(match again {
             Some(why) if !refused => Tried::Again(why),
             _ => Tried::Cancelled(reasons),
         });
     }
-    let begun = Begun { txn, begun_ms };
+    let begun = Begun {
+        txn,
+        begun_ms,
+        stamp_ms,
+    };
     decide(context, begun, actions, parts, answers).await
 }
 
-/// A transaction, and when it began.
+/// A transaction, when it began, and the lowest stamp that all its partitions allow.
 #[derive(Debug, Clone, Copy)]
 struct Begun {
     txn: TxnId,
     begun_ms: u64,
+    stamp_ms: u64,
 }
 
 /// Has the transaction committed at the ledger, then at the partitions.
 async fn decide(
     context: &Context<'_>,
-    Begun { txn, begun_ms }: Begun,
+    Begun {
+        txn,
+        begun_ms,
+        stamp_ms,
+    }: Begun,
     actions: &[Action],
     parts: Vec<Part>,
     answers: Vec<WriteAnswer>,
 ) -> Result<Tried, ApiError> {
     let calls = &context.region.calls;
+    let commit = Decision::Commit { stamp_ms };
     let op = Op::Decide {
         txn,
-        commit: true,
+        wanted: commit,
         begun_ms,
     };
     let id = ledger::decision_id(txn);
     match calls.repeat(&ledger::position(&id).into(), op).await {
-        Ok(Answer::Decided(true)) => {}
+        Ok(Answer::Decided(Decision::Commit { .. })) => {}
         Ok(_) => {
-            finish_all(calls, txn, &parts, false).await;
+            finish_all(calls, txn, &parts, Decision::Abort).await;
             return Ok(Tried::Again(String::from("the transaction was given up")));
         }
         // It may be decided: the partitions will find out.
         Err(e) => return Err(ApiError::internal(e.to_string())),
     }
-    let finished = finish_all(calls, txn, &parts, true).await;
+    let finished = finish_all(calls, txn, &parts, commit).await;
     for (action, answer) in actions.iter().zip(&answers) {
         calls.note_written(&action.position, answer);
     }
@@ -178,10 +191,12 @@ fn parts(calls: &PartitionCalls, actions: &[Action]) -> Result<Vec<Part>, ApiErr
             .entry((number, table.clone()))
             .or_insert_with(|| Part {
                 places: Vec::new(),
+                positions: Vec::new(),
                 to: Destination::Partition(number),
                 writes: Vec::new(),
             });
         part.places.push(place);
+        part.positions.push(action.position.clone());
         part.writes.push(action.write.clone());
     }
     Ok(parts.into_values().collect())
@@ -205,15 +220,40 @@ async fn prepare_all(
 }
 
 /// Has every partition end the transaction; whether all have said so. One that has not will ask the ledger.
-async fn finish_all(calls: &Arc<PartitionCalls>, txn: TxnId, parts: &[Part], commit: bool) -> bool {
+async fn finish_all(
+    calls: &Arc<PartitionCalls>,
+    txn: TxnId,
+    parts: &[Part],
+    decision: Decision,
+) -> bool {
     let mut under_way = JoinSet::new();
-    for (at, part) in parts.iter().enumerate() {
-        let (calls, to) = (calls.clone(), part.to.clone());
-        let op = Op::Finish { txn, commit };
-        under_way.spawn(async move { (at, calls.repeat(&to, op).await) });
+    for part in parts {
+        under_way.spawn(finish(calls.clone(), txn, part.positions.clone(), decision));
     }
     let ended = joined(under_way).await;
-    ended.len() == parts.len() && ended.iter().all(|(_, answer)| answer.is_ok())
+    ended.len() == parts.len() && ended.iter().all(Result::is_ok)
+}
+
+/// Ends the transaction at the positions of one part, whose partition may have split since it prepared them. A half that was left
+/// out would find the decision forgotten, and abort.
+async fn finish(
+    calls: Arc<PartitionCalls>,
+    txn: TxnId,
+    mut left: Vec<Position>,
+    decision: Decision,
+) -> Result<(), RouteError> {
+    while let Some(lowest) = left.iter().min_by_key(|at| at.position) {
+        let op = Op::Finish {
+            txn,
+            decision,
+            position: lowest.position,
+        };
+        let Answer::Finished(last) = calls.repeat(&lowest.clone().into(), op).await? else {
+            return Err(RouteError::unexpected());
+        };
+        left.retain(|at| at.position > last);
+    }
+    Ok(())
 }
 
 async fn joined<T: 'static>(mut under_way: JoinSet<T>) -> Vec<T> {

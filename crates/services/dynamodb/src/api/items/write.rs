@@ -207,7 +207,7 @@ pub(crate) fn check_against(
     op: &WriteOp,
 ) -> Result<(), ApiError> {
     match op {
-        WriteOp::Put { item, .. } => {
+        WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
             schema.check_item(item)?;
             for (name, index) in record.index_schemas() {
                 index.check_indexed(name, item)?;

@@ -17,13 +17,13 @@ use crate::api::tables::request::{
 };
 use crate::api::tables::rules::{self, Owner, Unfinished};
 use crate::model::{
-    Billing, IdCounter, KeyElement, TableClass, TableNumber, TableRecord, TableStatus,
+    Billing, IdCounter, KeyElement, TableClass, TableNumber, TableRecord, TableStatus, TableTaps,
 };
 
 /// Elements of a table's key and of a local index's.
 const KEYS_MAX: usize = 2;
 /// Elements of a global index's key: four on each side, and enough more to tell which side has too many.
-const GLOBAL_KEYS_MAX: usize = 16;
+pub(super) const GLOBAL_KEYS_MAX: usize = 16;
 
 /// What the request says.
 struct Request<'j> {
@@ -63,7 +63,7 @@ impl<'j> Request<'j> {
             on_demand: Units::on_demand(fields)?,
             warm: Units::warm(fields)?,
             stream: StreamRequest::read(fields)?,
-            sse: SseRequest::read(fields)?,
+            sse: SseRequest::read(fields, "SSESpecification")?,
             tags: read_tags(fields)?,
             class: fields.string("TableClass")?,
             deletion_protection: fields.boolean("DeletionProtectionEnabled")?,
@@ -131,8 +131,11 @@ impl<'j> Request<'j> {
         let indexes = rules::indexes(unfinished, self.local.as_deref(), self.global.as_deref())?;
         let class = self.class.map(rules::table_class).transpose()?;
         let sse = self.sse.as_ref().map(|sse| rules::sse(context, sse));
-        if let Some(stream) = &self.stream {
-            rules::stream_at_creation(stream)?;
+        let mut taps = TableTaps::default();
+        if let Some(stream) = &self.stream
+            && let Some(view) = rules::stream_at_creation(stream)?
+        {
+            taps.begin_stream(view, now);
         }
         self.refuse_global()?;
         // AWS tells the definitions in the order of their names.
@@ -158,6 +161,8 @@ impl<'j> Request<'j> {
             ttl: None,
             resource_policy: self.policy.map(rules::policy).transpose()?,
             resource_policy_revision: u64::from(self.policy.is_some()),
+            taps,
+            filling: None,
         })
     }
 
@@ -173,21 +178,30 @@ impl<'j> Request<'j> {
 
 /// `CreateTable`.
 pub(super) async fn create(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
-    let request = Request::read(&body.fields())?;
-    body.fields().all_known()?;
-    request.check()?;
-    let name = table_of(context, request.table_name.unwrap_or_default())?;
-    let record = request.record(context)?;
-    let record = retry(|| insert(context, name, record.clone())).await?;
+    let (name, record) = asked_table(context, &body.fields())?;
+    let record = retry(|| insert(context, name, record.clone(), |_| Txn::new())).await?;
     let table = table_description(context, name, &record);
     Ok(json!({ "TableDescription": table }))
 }
 
-/// Gives the table its number and writes it, unless there is one of its name.
-async fn insert(
+/// The name and the record of the table that these members ask for.
+pub(super) fn asked_table<'j>(
+    context: &Context<'_>,
+    fields: &Fields<'j>,
+) -> Result<(&'j str, TableRecord), ApiError> {
+    let request = Request::read(fields)?;
+    fields.all_known()?;
+    request.check()?;
+    let name = table_of(context, request.table_name.unwrap_or_default())?;
+    Ok((name, request.record(context)?))
+}
+
+/// Gives the table its number and writes it, unless there is one of its name. `with` gives what is written with it.
+pub(super) async fn insert(
     context: &Context<'_>,
     name: &str,
     mut record: TableRecord,
+    with: impl FnOnce(&TableRecord) -> Txn,
 ) -> Result<TableRecord, Attempt> {
     let catalog = context.catalog();
     if catalog.read::<TableRecord>(name).await?.is_some() {
@@ -199,7 +213,7 @@ async fn insert(
     let read: Option<Stored<IdCounter>> = catalog.read(IdCounter::ID).await?;
     let mut counter = read.as_ref().map(|r| r.record.clone()).unwrap_or_default();
     record.number = counter.next_table();
-    let txn = Txn::new().insert(name, &record);
+    let txn = with(&record).insert(name, &record);
     let txn = match &read {
         Some(read) => txn.replace(read, &counter),
         None => txn.insert(IdCounter::ID, &counter),
@@ -209,7 +223,7 @@ async fn insert(
 }
 
 /// A random UUID, version 4.
-fn uuid() -> String {
+pub(super) fn uuid() -> String {
     let random: u128 = rand::rng().random();
     let fixed = (random & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62);
     let hex = format!("{fixed:032x}");

@@ -8,7 +8,7 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::api::tables::read::named_table;
-use crate::model::{IndexStatus, TableRecord, TableStatus};
+use crate::model::{Filling, IndexStatus, TableRecord, TableStatus};
 
 /// `DeleteTable`: the controller takes the table apart afterwards.
 pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
@@ -18,6 +18,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
         check(name, &read.record)?;
         let mut record = read.record.clone();
         record.status = TableStatus::Deleting;
+        record.filling = None;
         let txn = Txn::new().replace(&read, &record);
         context.catalog().commit(txn).await?;
         Ok::<_, Attempt>(record)
@@ -29,6 +30,13 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 
 /// Whether the table can go.
 fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
+    // A restore that fails is tried again until somebody gives it up.
+    if let Some(Filling::Restore {
+        trouble: Some(_), ..
+    }) = table.filling
+    {
+        return Ok(());
+    }
     match table.status {
         TableStatus::Creating => {
             return Err(ApiError::in_use(format_args!(

@@ -5,13 +5,13 @@ use quorate_dynamo_lang::ScalarType;
 use serde_json::{Map, Value, json};
 
 use crate::api::context::Context;
+use crate::api::shown::{present, seconds};
+use crate::api::streams::{label, stream_arn, view_name};
 use crate::api::tables::rules::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
 use crate::model::{
-    Billing, GlobalIndex, IndexNumber, IndexStatus, KeyElement, KeyRole, LocalIndex, Projection,
-    TableClass, TableRecord, TableStatus, Throughput,
+    Billing, DAY_MS, Filling, GlobalIndex, IndexNumber, IndexStatus, KeyElement, KeyRole,
+    LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput,
 };
-
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// Describes a table.
 pub(super) fn table_description(context: &Context<'_>, name: &str, table: &TableRecord) -> Value {
@@ -38,6 +38,30 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
         put("AttributeDefinitions", attributes(table));
         put("KeySchema", key_schema(&table.keys));
         put("WarmThroughput", warm(table.billing, &table.throughput));
+    }
+    if let Some(stream) = table.taps.streams().last() {
+        put("LatestStreamArn", json!(stream_arn(context, name, stream)));
+        put("LatestStreamLabel", json!(label(stream)));
+    }
+    if let Some(stream) = table.taps.open_stream() {
+        put(
+            "StreamSpecification",
+            json!({ "StreamEnabled": true, "StreamViewType": view_name(stream.view) }),
+        );
+    }
+    if let Some(Filling::Restore {
+        from,
+        to_point_in_time,
+        ..
+    }) = &table.filling
+    {
+        let summary = json!({
+            "SourceBackupArn": (!to_point_in_time).then(|| context.backup_arn(&from.table_name, &from.backup)),
+            "SourceTableArn": context.table_arn(&from.table_name),
+            "RestoreDateTime": seconds(from.moment),
+            "RestoreInProgress": true,
+        });
+        put("RestoreSummary", present(summary));
     }
     optional(table, &mut shown);
     if table.status != TableStatus::Deleting {
@@ -68,6 +92,14 @@ pub(super) fn status(status: TableStatus) -> &'static str {
     }
 }
 
+/// AWS's word for how a table is billed.
+pub(super) fn billing_mode(billing: Billing) -> &'static str {
+    match billing {
+        Billing::Provisioned => "PROVISIONED",
+        Billing::PayPerRequest => "PAY_PER_REQUEST",
+    }
+}
+
 /// How often throughput was lowered today (UTC).
 pub(super) fn decreases_today(throughput: &Throughput, now: UnixMillis) -> u32 {
     match throughput.decreased_at {
@@ -82,10 +114,7 @@ fn optional(table: &TableRecord, shown: &mut Map<String, Value>) {
         shown.insert(member.to_owned(), value);
     };
     if let Some(since) = table.on_demand_since {
-        let mode = match table.billing {
-            Billing::Provisioned => "PROVISIONED",
-            Billing::PayPerRequest => "PAY_PER_REQUEST",
-        };
+        let mode = billing_mode(table.billing);
         put(
             "BillingModeSummary",
             json!({ "BillingMode": mode, "LastUpdateToPayPerRequestDateTime": seconds(since) }),
@@ -183,7 +212,7 @@ fn attributes(table: &TableRecord) -> Value {
     table.attributes.iter().map(one).collect()
 }
 
-fn key_schema(keys: &[KeyElement]) -> Value {
+pub(crate) fn key_schema(keys: &[KeyElement]) -> Value {
     let one = |key: &KeyElement| {
         let role = match key.role {
             KeyRole::Hash => "HASH",
@@ -237,13 +266,4 @@ fn on_demand(throughput: &Throughput) -> Option<Value> {
     }
     let shown = |max: Option<u64>| max.map_or(json!(-1), |max| json!(max));
     Some(json!({ "MaxReadRequestUnits": shown(read), "MaxWriteRequestUnits": shown(write) }))
-}
-
-/// A time as AWS's JSON has it: seconds, milliseconds after the point.
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "milliseconds since 1970 are exact in a float for 285,000 years"
-)]
-fn seconds(at: UnixMillis) -> Value {
-    json!(at.0 as f64 / 1000.0)
 }

@@ -2,6 +2,7 @@
 //!
 //! The controller carries out what is written here. Must not know where partitions are.
 
+mod backups;
 mod create;
 mod delete;
 mod describe;
@@ -23,6 +24,10 @@ use serde_json::Value;
 use crate::api::constraints::Body;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
+use backups::transfer::{EXPORTS, IMPORTS};
+use backups::{asked, continuous, export, import, restore};
+
+pub(crate) use describe::key_schema;
 
 /// Runs a table operation; `None` when the name is none of them.
 pub(crate) async fn dispatch(
@@ -33,7 +38,8 @@ pub(crate) async fn dispatch(
     if !OPERATIONS.contains(&operation) {
         return None;
     }
-    Some(run(operation, context, body).await)
+    // Boxed, so that requests for items do not carry room for these.
+    Some(Box::pin(run(operation, context, body)).await)
 }
 
 /// The operations that `run` knows. The name is looked at before the body, which may be somebody else's and large.
@@ -55,10 +61,23 @@ const OPERATIONS: &[&str] = &[
     "DescribeEndpoints",
     "DescribeContinuousBackups",
     "UpdateContinuousBackups",
+    "CreateBackup",
+    "DescribeBackup",
+    "ListBackups",
+    "DeleteBackup",
+    "RestoreTableFromBackup",
+    "RestoreTableToPointInTime",
+    "ExportTableToPointInTime",
+    "DescribeExport",
+    "ListExports",
+    "ImportTable",
+    "DescribeImport",
+    "ListImports",
 ];
 
-async fn run(operation: &str, context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
-    let body = Body::parse(body)?;
+async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
+    let body = Body::parse(bytes)?;
+    let fields = body.fields();
     let answer = match operation {
         "CreateTable" => create::create(context, &body).await,
         "DescribeTable" => read::describe(context, &body).await,
@@ -75,8 +94,20 @@ async fn run(operation: &str, context: &Context<'_>, body: &Bytes) -> Result<Vec
         "DeleteResourcePolicy" => policy::delete(context, &body).await,
         "DescribeLimits" => Ok(information::limits()),
         "DescribeEndpoints" => Ok(information::endpoints(context)),
-        "DescribeContinuousBackups" => information::continuous_backups(context, &body).await,
-        "UpdateContinuousBackups" => information::switch_continuous_backups(context, &body).await,
+        "DescribeContinuousBackups" => continuous::describe(context, &body).await,
+        "UpdateContinuousBackups" => continuous::update(context, &body).await,
+        "CreateBackup" => asked::create(context, &fields).await,
+        "DescribeBackup" => asked::describe(context, &fields).await,
+        "ListBackups" => asked::list(context, &fields).await,
+        "DeleteBackup" => asked::delete(context, &fields).await,
+        "RestoreTableFromBackup" => restore::from_backup(context, &fields).await,
+        "RestoreTableToPointInTime" => restore::to_point_in_time(context, &fields).await,
+        "ExportTableToPointInTime" => export::export(context, &fields, bytes).await,
+        "DescribeExport" => EXPORTS.describe(context, &fields).await,
+        "ListExports" => EXPORTS.list(context, &fields).await,
+        "ImportTable" => import::import(context, &fields, bytes).await,
+        "DescribeImport" => IMPORTS.describe(context, &fields).await,
+        "ListImports" => IMPORTS.list(context, &fields).await,
         _ => Err(ApiError::unknown_operation()),
     };
     answer.map(|answer: Value| answer.to_string().into_bytes())

@@ -47,6 +47,8 @@ fn table(status: TableStatus) -> TableRecord {
         ttl: None,
         resource_policy: None,
         resource_policy_revision: 0,
+        taps: Default::default(),
+        filling: None,
     }
 }
 

@@ -2,10 +2,10 @@
 
 use crate::api::constraints::{Fields, Place, Violations};
 use crate::api::error::ApiError;
+use crate::api::streams::VIEW_TYPES;
 
 const BILLING_MODES: [&str; 2] = ["PROVISIONED", "PAY_PER_REQUEST"];
 const SSE_TYPES: [&str; 2] = ["AES256", "KMS"];
-const VIEW_TYPES: [&str; 4] = ["KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES"];
 
 /// Holds `BillingMode` against the model.
 pub(in crate::api::tables) fn check_billing(mode: Option<&str>, violations: &mut Violations) {
@@ -25,8 +25,9 @@ pub(in crate::api::tables) struct SseRequest<'j> {
 impl<'j> SseRequest<'j> {
     pub(in crate::api::tables) fn read(
         fields: &Fields<'j>,
+        name: &str,
     ) -> Result<Option<SseRequest<'j>>, ApiError> {
-        let Some(fields) = fields.structure("SSESpecification", "SSESpecification")? else {
+        let Some(fields) = fields.structure(name, "SSESpecification")? else {
             return Ok(None);
         };
         Ok(Some(SseRequest {

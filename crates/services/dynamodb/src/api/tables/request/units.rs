@@ -11,20 +11,26 @@ pub(in crate::api::tables) struct Units {
 }
 
 impl Units {
+    /// The members of `OnDemandThroughput`.
+    pub(in crate::api::tables) const ON_DEMAND: (&str, &str) =
+        ("MaxReadRequestUnits", "MaxWriteRequestUnits");
+
+    /// The members of `ProvisionedThroughput`.
+    pub(in crate::api::tables) const PROVISIONED: (&str, &str) =
+        ("ReadCapacityUnits", "WriteCapacityUnits");
+
     /// `ProvisionedThroughput`.
     pub(in crate::api::tables) fn provisioned(
         fields: &Fields<'_>,
     ) -> Result<Option<Units>, ApiError> {
-        let names = ("ReadCapacityUnits", "WriteCapacityUnits");
-        Units::of(fields, "ProvisionedThroughput", names)
+        Units::of(fields, "ProvisionedThroughput", Units::PROVISIONED)
     }
 
     /// `OnDemandThroughput`.
     pub(in crate::api::tables) fn on_demand(
         fields: &Fields<'_>,
     ) -> Result<Option<Units>, ApiError> {
-        let names = ("MaxReadRequestUnits", "MaxWriteRequestUnits");
-        Units::of(fields, "OnDemandThroughput", names)
+        Units::of(fields, "OnDemandThroughput", Units::ON_DEMAND)
     }
 
     /// `WarmThroughput`.
@@ -33,7 +39,7 @@ impl Units {
         Units::of(fields, "WarmThroughput", names)
     }
 
-    fn of(
+    pub(in crate::api::tables) fn of(
         fields: &Fields<'_>,
         name: &str,
         (read, write): (&str, &str),

@@ -2,8 +2,9 @@
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;
+use crate::api::streams::view_of;
 use crate::api::tables::request::{SseRequest, StreamRequest};
-use crate::model::TableClass;
+use crate::model::{StreamView, TableClass};
 
 /// `TableClass`, which AWS checks in words of its own.
 pub(in crate::api::tables) fn table_class(text: &str) -> Result<TableClass, ApiError> {
@@ -55,10 +56,10 @@ fn key_arn(context: &Context<'_>, key: &str) -> String {
     }
 }
 
-/// `StreamSpecification` of a table that is being created: no stream, said in a way that makes sense.
+/// `StreamSpecification` of a table that is being created: what its stream holds, if it has one.
 pub(in crate::api::tables) fn stream_at_creation(
     request: &StreamRequest<'_>,
-) -> Result<(), ApiError> {
+) -> Result<Option<StreamView>, ApiError> {
     match (request.enabled.unwrap_or(false), request.view) {
         (true, None) => Err(ApiError::invalid(
             "Table is being created with a stream enabled, UpdateViewType is required",
@@ -66,12 +67,6 @@ pub(in crate::api::tables) fn stream_at_creation(
         (false, Some(_)) => Err(ApiError::invalid(
             "Table is being created with a stream disabled, UpdateViewType should not be specified",
         )),
-        (true, Some(_)) => Err(no_streams()),
-        (false, None) => Ok(()),
+        (_, view) => Ok(view.map(view_of)),
     }
-}
-
-/// Streams are refused rather than silently left out.
-pub(in crate::api::tables) fn no_streams() -> ApiError {
-    ApiError::invalid("This region does not offer streams: StreamEnabled must be false")
 }

@@ -164,14 +164,8 @@ async fn a_body_that_is_not_json_has_an_error_without_a_message() {
 async fn operations_that_are_not_offered_are_unknown() {
     let world = World::new();
     for operation in [
-        "CreateBackup",
-        "DescribeBackup",
-        "ListBackups",
-        "RestoreTableFromBackup",
         "CreateGlobalTable",
         "ListGlobalTables",
-        "ExportTableToPointInTime",
-        "ImportTable",
         "DescribeKinesisStreamingDestination",
         "DescribeContributorInsights",
         "Nonsense",

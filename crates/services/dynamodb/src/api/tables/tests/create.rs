@@ -404,10 +404,6 @@ async fn class_encryption_streams_and_tags() {
             "…Table is being created with a stream enabled, UpdateViewType is required",
         ),
         (
-            simple(json!({ "StreamSpecification": { "StreamEnabled": true, "StreamViewType": "KEYS_ONLY" } })),
-            "…This region does not offer streams: StreamEnabled must be false",
-        ),
-        (
             simple(json!({ "Tags": [tag("k"), tag("k")] })),
             "Duplicate Tag Keys provided as input: Duplicate Tag Key found k",
         ),

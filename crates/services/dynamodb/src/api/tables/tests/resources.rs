@@ -171,7 +171,7 @@ async fn the_region_tells_its_limits_and_that_it_has_no_backups() {
         "localhost"
     );
     let off = json!({ "ContinuousBackupsDescription": {
-        "ContinuousBackupsStatus": "DISABLED",
+        "ContinuousBackupsStatus": "ENABLED",
         "PointInTimeRecoveryDescription": { "PointInTimeRecoveryStatus": "DISABLED" },
     } });
     let table = json!({ "TableName": "orders" });
@@ -186,8 +186,8 @@ async fn the_region_tells_its_limits_and_that_it_has_no_backups() {
         world.ok("UpdateContinuousBackups", switch(false)).await,
         off
     );
-    let (code, _) = world.refused("UpdateContinuousBackups", switch(true)).await;
-    assert_eq!(code, "UnknownOperationException");
+    let why = world.invalid("UpdateContinuousBackups", switch(true)).await;
+    assert!(why.contains("has no archive"), "{why}");
     assert_eq!(
         world
             .refused("DescribeContinuousBackups", json!({ "TableName": "other" }))

@@ -444,10 +444,6 @@ async fn settings_are_changed() {
             "…If stream is being enabled then UpdateViewType is required",
         ),
         (
-            on(json!({ "StreamSpecification": { "StreamEnabled": true, "StreamViewType": "NEW_IMAGE" } })),
-            "…This region does not offer streams: StreamEnabled must be false",
-        ),
-        (
             on(json!({ "WarmThroughput": { "WriteUnitsPerSecond": 3_999 } })),
             "…Requested WriteUnitsPerSecond for WarmThroughput for table is lower than current WarmThroughput, \
              decreasing WarmThroughput is not supported",

@@ -45,6 +45,10 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
         Ok::<_, Attempt>(answered(record, &read.record))
     })
     .await?;
+    if request.stream.is_some() {
+        // Partitions would see it by themselves a moment later, but the caller's next write must find the stream as it asked.
+        context.region.calls.extents(name, &record, None).await?;
+    }
     let table = table_description(context, name, &record);
     Ok(json!({ "TableDescription": table }))
 }

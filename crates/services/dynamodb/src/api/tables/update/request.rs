@@ -98,7 +98,7 @@ impl<'j> Request<'j> {
             provisioned: Units::provisioned(fields)?,
             indexes: indexes.transpose()?,
             stream: StreamRequest::read(fields)?,
-            sse: SseRequest::read(fields)?,
+            sse: SseRequest::read(fields, "SSESpecification")?,
             class: fields.string("TableClass")?,
             deletion_protection: fields.boolean("DeletionProtectionEnabled")?,
             on_demand: Units::on_demand(fields)?,

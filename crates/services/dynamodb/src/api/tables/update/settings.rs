@@ -1,10 +1,14 @@
 //! Encryption, class, deletion protection and streams.
 
 use crate::api::error::ApiError;
+use crate::api::streams::view_of;
 use crate::api::tables::request::{SseRequest, StreamRequest};
-use crate::api::tables::rules::{no_streams, sse, table_class};
+use crate::api::tables::rules::{sse, table_class};
 use crate::api::tables::update::{Change, busy};
 use crate::model::TableRecord;
+
+/// Streams of one table, with those that are switched off and can still be read.
+const STREAMS_MAX: usize = 100;
 
 impl Change<'_> {
     /// Changes what has no effect on throughput or indexes.
@@ -24,7 +28,7 @@ impl Change<'_> {
             record.deletion_protection = protection;
         }
         match &self.request.stream {
-            Some(request) => Err(self.stream(request)),
+            Some(request) => self.change_stream(request, record),
             None => Ok(()),
         }
     }
@@ -49,20 +53,44 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Why a stream is not changed: no table has one.
-    fn stream(&self, request: &StreamRequest<'_>) -> ApiError {
-        match (request.enabled.unwrap_or(false), request.view) {
-            (true, None) => {
-                ApiError::invalid("If stream is being enabled then UpdateViewType is required")
-            }
-            (true, Some(_)) => no_streams(),
-            (false, Some(_)) => ApiError::invalid(
-                "If stream is being disabled, then UpdateViewType must not be specified",
-            ),
-            (false, None) => ApiError::validation(format!(
-                "Table has no stream to disable: TableName: {}",
+    fn change_stream(
+        &self,
+        request: &StreamRequest<'_>,
+        record: &mut TableRecord,
+    ) -> Result<(), ApiError> {
+        let refused = |why: &str| {
+            Err(ApiError::validation(format!(
+                "{why}: TableName: {}",
                 self.name
-            )),
+            )))
+        };
+        match (
+            request.enabled.unwrap_or(false),
+            request.view,
+            record.taps.open_stream(),
+        ) {
+            (true, None, _) => {
+                return Err(ApiError::invalid(
+                    "If stream is being enabled then UpdateViewType is required",
+                ));
+            }
+            (false, Some(_), _) => {
+                return Err(ApiError::invalid(
+                    "If stream is being disabled, then UpdateViewType must not be specified",
+                ));
+            }
+            (true, _, Some(_)) => return refused("Table already has an enabled stream"),
+            (false, _, None) => return refused("Table has no stream to disable"),
+            (true, _, None) if record.taps.streams().len() >= STREAMS_MAX => {
+                let why = format!(
+                    "Subscriber limit exceeded: A table can have {STREAMS_MAX} streams within a day"
+                );
+                return Err(ApiError::dynamodb("LimitExceededException", why));
+            }
+            (true, Some(view), None) => record.taps.begin_stream(view_of(view), self.now),
+            (false, None, Some(_)) => record.taps.end_stream(self.now),
         }
+        busy(record);
+        Ok(())
     }
 }

@@ -1,0 +1,149 @@
+//! A user's bucket beside the archive: plain objects that other programs write and read.
+//!
+//! It is a bucket of the archive's server, or the folder `buckets/NAME` of an archive that is a folder.
+
+use std::fs::File;
+use std::path::Path;
+
+use futures_util::TryStreamExt;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path as Key;
+use object_store::{ObjectStore, ObjectStoreExt};
+use tokio::io::{AsyncSeekExt, AsyncWriteExt};
+
+use crate::archive::open_bucket;
+use crate::bounds::{LISTED_MAX, PART_BYTES};
+use crate::{Archive, ArchiveConfig, ArchiveError, S3Config};
+
+/// Whether S3 would take the text for a bucket's name. Such a name is safe in a path and in a URL.
+#[must_use]
+pub fn is_bucket_name(text: &str) -> bool {
+    text.len() <= 255
+        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c))
+}
+
+/// One bucket.
+pub struct Bucket {
+    store: Box<dyn ObjectStore>,
+    name: String,
+}
+
+impl Archive {
+    /// The bucket of that name. A server is not asked yet.
+    ///
+    /// # Errors
+    /// [`ArchiveError::NoBucket`]; else as [`Archive::open`].
+    pub fn bucket(&self, name: &str) -> Result<Bucket, ArchiveError> {
+        let failed = ArchiveError::store(format!("opening the bucket {name}"));
+        let store: Box<dyn ObjectStore> = match self.config() {
+            _ if !is_bucket_name(name) => {
+                return Err(ArchiveError::NoBucket {
+                    place: name.to_owned(),
+                });
+            }
+            ArchiveConfig::Folder(archive) => {
+                let folder = archive.join("buckets").join(name);
+                if !folder.is_dir() {
+                    return Err(ArchiveError::NoBucket {
+                        place: format!("make the folder {}", folder.display()),
+                    });
+                }
+                Box::new(
+                    LocalFileSystem::new_with_prefix(folder)
+                        .map_err(failed)?
+                        .with_fsync(true),
+                )
+            }
+            ArchiveConfig::S3(own) => {
+                let other = S3Config {
+                    bucket: name.to_owned(),
+                    ..own.clone()
+                };
+                Box::new(open_bucket(&other)?.build().map_err(failed)?)
+            }
+        };
+        Ok(Bucket {
+            store,
+            name: name.to_owned(),
+        })
+    }
+}
+
+impl Bucket {
+    /// The keys that begin with `prefix`, in order. Empty objects are left out: programs make them in place of folders.
+    ///
+    /// # Errors
+    /// [`ArchiveError::NoBucket`], [`ArchiveError::BadName`], [`ArchiveError::TooLarge`]; or why it could not be asked.
+    pub async fn list(&self, prefix: &str) -> Result<Vec<String>, ArchiveError> {
+        let folder = parse(prefix.rsplit_once('/').map_or("", |(folder, _)| folder))?;
+        let (mut found, mut keys) = (self.store.list(Some(&folder)), Vec::new());
+        while let Some(object) = found
+            .try_next()
+            .await
+            .map_err(|e| self.failed("listing", prefix, e))?
+        {
+            if keys.len() > LISTED_MAX {
+                return Err(ArchiveError::TooLarge {
+                    what: format!("the list of `{prefix}`"),
+                    max: LISTED_MAX as u64,
+                });
+            }
+            if object.size > 0 && object.location.as_ref().starts_with(prefix) {
+                keys.push(object.location.into());
+            }
+        }
+        keys.sort();
+        Ok(keys)
+    }
+
+    /// A copy of an object in a file of `scratch` that has no name.
+    ///
+    /// # Errors
+    /// Why the bucket or the folder could not be used.
+    pub async fn fetch(&self, key: &str, scratch: &Path) -> Result<File, ArchiveError> {
+        let (place, unread) = (parse(key)?, |e| self.failed("reading", key, e));
+        let unwritten = || ArchiveError::io(format!("writing to {}", scratch.display()));
+        let size = self.store.head(&place).await.map_err(unread)?.size;
+        let mut file =
+            tokio::fs::File::from_std(tempfile::tempfile_in(scratch).map_err(unwritten())?);
+        for start in (0..size).step_by(PART_BYTES) {
+            let part = self
+                .store
+                .get_range(&place, start..size.min(start + PART_BYTES as u64));
+            file.write_all(&part.await.map_err(unread)?)
+                .await
+                .map_err(unwritten())?;
+        }
+        file.flush().await.map_err(unwritten())?;
+        file.rewind().await.map_err(unwritten())?;
+        Ok(file.into_std().await)
+    }
+
+    /// Stores an object, in place of one that is there.
+    ///
+    /// # Errors
+    /// [`ArchiveError::NoBucket`], [`ArchiveError::BadName`]; or why it could not be written.
+    pub async fn put(&self, key: &str, bytes: Vec<u8>) -> Result<(), ArchiveError> {
+        let stored = self.store.put(&parse(key)?, bytes.into()).await;
+        stored.map(drop).map_err(|e| self.failed("storing", key, e))
+    }
+
+    fn failed(&self, what: &str, key: &str, error: object_store::Error) -> ArchiveError {
+        if error.to_string().contains("NoSuchBucket") {
+            return ArchiveError::NoBucket {
+                place: self.name.clone(),
+            };
+        }
+        ArchiveError::store(format!("{what} `{key}` in the bucket {}", self.name))(error)
+    }
+}
+
+fn parse(key: &str) -> Result<Key, ArchiveError> {
+    Key::parse(key).map_err(|_| ArchiveError::BadName {
+        name: key.to_owned(),
+        why: "a part of it is empty, `.` or `..`, or has a control character",
+    })
+}

@@ -1,0 +1,69 @@
+//! The kinds of files.
+
+use serde::{Deserialize, Serialize};
+
+use quorate_dynamo_lang::Item;
+
+use crate::{ion, json};
+
+/// A way to write items with their types.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Encoding {
+    /// DynamoDB JSON.
+    Json,
+    /// The text form of Amazon Ion.
+    Ion,
+}
+
+impl Encoding {
+    /// AWS's word for it.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Encoding::Json => "DYNAMODB_JSON",
+            Encoding::Ion => "ION",
+        }
+    }
+
+    /// How the names of its files end.
+    #[must_use]
+    pub fn extension(self) -> &'static str {
+        match self {
+            Encoding::Json => "json",
+            Encoding::Ion => "ion",
+        }
+    }
+
+    /// Adds a line that has these members, whose names are plain words.
+    pub fn write_line(self, members: &[(&str, Item)], out: &mut Vec<u8>) {
+        match self {
+            Encoding::Json => json::write_line(members, out),
+            Encoding::Ion => ion::write_line(members, out),
+        }
+    }
+}
+
+/// What a file holds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Format {
+    /// Items as exports have them.
+    Typed(Encoding),
+    /// Rows.
+    Csv {
+        /// What stands between two columns.
+        delimiter: u8,
+        /// The columns' names, where the first row does not have them.
+        header: Option<Vec<String>>,
+    },
+}
+
+/// How a file is packed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Compression {
+    /// Not at all.
+    None,
+    /// By gzip.
+    Gzip,
+    /// By zstd.
+    Zstd,
+}

@@ -1,0 +1,171 @@
+//! A file's bytes on their way to items.
+
+use std::cell::Cell;
+use std::io::{self, BufRead, BufReader, Read};
+use std::rc::Rc;
+
+use flate2::read::MultiGzDecoder;
+
+use quorate_dynamo_lang::{ITEM_BYTES_MAX, Item, ScalarType, item_bytes};
+
+use crate::format::{Compression, Encoding, Format};
+use crate::{columns, ion, json};
+
+/// The text of one item. An item of 400 KB takes less, even with every character escaped.
+const TEXT_BYTES_MAX: usize = 8 << 20;
+
+/// The line on which an item begins, and the item or why it is none.
+pub(crate) type Found = (u64, Result<Item, String>);
+
+/// Reads one kind of file.
+pub(crate) trait Items {
+    /// None at the file's end. After an error nothing more can be read.
+    fn next(&mut self) -> io::Result<Option<Found>>;
+}
+
+/// The items of a file, each with the number of its first line; for what is no item, the reason. A file that cannot be read to
+/// its end gives one last reason. `typed` names the columns of a CSV file that are keys.
+///
+/// # Errors
+/// When there is no memory to unpack it.
+pub fn read_items(
+    file: impl Read + 'static,
+    compression: Compression,
+    format: &Format,
+    typed: &[(String, ScalarType)],
+) -> io::Result<impl Iterator<Item = (u64, Result<Item, String>)>> {
+    let from: Box<dyn Read> = match compression {
+        Compression::None => Box::new(file),
+        Compression::Gzip => Box::new(MultiGzDecoder::new(file)),
+        Compression::Zstd => Box::new(zstd::Decoder::new(file)?),
+    };
+    let taken = Rc::new(Cell::new(0));
+    let mut text = BufReader::new(Bounded {
+        from,
+        taken: taken.clone(),
+    });
+    let mut failure = begin(&mut text).err();
+    let mut items: Option<Box<dyn Items>> = Some(match format {
+        Format::Typed(Encoding::Json) => Box::new(json::Objects::new(Text::new(text))),
+        Format::Typed(Encoding::Ion) => Box::new(ion::Values::new(Text::new(text))),
+        Format::Csv { delimiter, header } => {
+            Box::new(columns::Rows::new(text, *delimiter, header.clone(), typed))
+        }
+    });
+    let mut last_line = 0;
+    Ok(std::iter::from_fn(move || {
+        taken.set(0);
+        let reader = items.as_mut()?;
+        let (line, item) = failure
+            .take()
+            .map_or_else(|| reader.next(), Err)
+            .unwrap_or_else(|error| {
+                items = None;
+                Some((
+                    last_line + 1,
+                    Err(format!("The rest of the file cannot be read: {error}")),
+                ))
+            })?;
+        last_line = line;
+        let is_large = item
+            .as_ref()
+            .is_ok_and(|item| item_bytes(item) > ITEM_BYTES_MAX);
+        Some((
+            line,
+            if is_large {
+                Err(String::from(
+                    "Item size has exceeded the maximum allowed size",
+                ))
+            } else {
+                item
+            },
+        ))
+    }))
+}
+
+/// Passes a byte-order mark, and refuses what is plainly no UTF-8.
+fn begin(text: &mut impl BufRead) -> io::Result<()> {
+    let why = match text.fill_buf()? {
+        [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+            "it is compressed; set InputCompressionType"
+        }
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "it is UTF-16; save it as UTF-8",
+        [0xe0, 1, _, 0xea, ..] => "it is binary Ion; write it as text",
+        first => {
+            let mark = if first.starts_with("\u{feff}".as_bytes()) {
+                3
+            } else {
+                0
+            };
+            text.consume(mark);
+            return Ok(());
+        }
+    };
+    Err(io::Error::other(why))
+}
+
+/// Gives no more than one item may take.
+pub(crate) struct Bounded {
+    from: Box<dyn Read>,
+    taken: Rc<Cell<usize>>,
+}
+
+impl Read for Bounded {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        if self.taken.get() > TEXT_BYTES_MAX {
+            return Err(io::Error::other("an item has more than 8 MB of text"));
+        }
+        self.from
+            .read(into)
+            .inspect(|read| self.taken.set(self.taken.get() + read))
+    }
+}
+
+/// Text that is read line by line, and looked at from any place in the present line.
+pub(crate) struct Text {
+    from: BufReader<Bounded>,
+    bytes: Vec<u8>,
+    at: usize,
+    pub(crate) line: u64,
+}
+
+impl Text {
+    fn new(from: BufReader<Bounded>) -> Text {
+        Text {
+            from,
+            bytes: Vec::new(),
+            at: 0,
+            line: 0,
+        }
+    }
+
+    /// The rest of the line, else the next one; nothing at the end.
+    pub(crate) fn rest(&mut self) -> io::Result<&[u8]> {
+        if self.at == self.bytes.len() {
+            self.bytes.clear();
+            (self.at, self.line) = (0, self.line + 1);
+            self.from.read_until(b'\n', &mut self.bytes)?;
+        }
+        Ok(&self.bytes[self.at..])
+    }
+
+    /// Passes so many bytes, or what is left of the line.
+    pub(crate) fn pass(&mut self, bytes: usize) {
+        self.at = self.at.saturating_add(bytes).min(self.bytes.len());
+    }
+
+    /// Passes white space; the byte that follows.
+    pub(crate) fn pass_space(&mut self) -> io::Result<Option<u8>> {
+        while self.rest()?.first().is_some_and(u8::is_ascii_whitespace) {
+            self.pass(1);
+        }
+        Ok(self.rest()?.first().copied())
+    }
+
+    /// Goes on after something that began on `line` and is no item. An item that was cut short has run into the next one, which
+    /// is read again.
+    pub(crate) fn recover(&mut self, line: u64) {
+        let is_next = self.line > line && matches!(self.bytes.first(), Some(b'{' | b'$'));
+        self.at = if is_next { 0 } else { self.bytes.len() };
+    }
+}

@@ -1,0 +1,291 @@
+//! Items from Ion.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use quorate_dynamo_lang::json::NESTING_MAX;
+use quorate_dynamo_lang::{AttributeValue, Item};
+
+use crate::input::{Found, Items, Text};
+
+enum Fault {
+    File(io::Error),
+    Item(&'static str),
+}
+
+impl From<io::Error> for Fault {
+    fn from(error: io::Error) -> Fault {
+        Fault::File(error)
+    }
+}
+
+pub(crate) struct Values(Text);
+
+impl Items for Values {
+    fn next(&mut self) -> io::Result<Option<Found>> {
+        while self.take("$ion_1_0")? {}
+        if self.peek()?.is_none() {
+            return Ok(None);
+        }
+        let line = self.0.line;
+        match self.item() {
+            Ok(item) => Ok(Some((line, Ok(item)))),
+            Err(Fault::File(error)) => Err(error),
+            Err(Fault::Item(why)) => {
+                self.0.recover(line);
+                Ok(Some((line, Err(why.to_owned()))))
+            }
+        }
+    }
+}
+
+impl Values {
+    pub(crate) fn new(text: Text) -> Values {
+        Values(text)
+    }
+
+    fn item(&mut self) -> Result<Item, Fault> {
+        // Two levels lie around an item's attributes.
+        if let AttributeValue::M(mut line) = self.value(NESTING_MAX + 2)?
+            && let Some(AttributeValue::M(item)) = line.remove("Item")
+        {
+            return Ok(item);
+        }
+        Err(Fault::Item("A value must be a struct with the field Item"))
+    }
+
+    /// The next byte that is neither space nor a comment.
+    fn peek(&mut self) -> io::Result<Option<u8>> {
+        loop {
+            let next = self.0.pass_space()?;
+            if self.take_here("//")? {
+                self.0.pass(usize::MAX);
+            } else if self.take_here("/*")? {
+                while !self.take_here("*/")? && self.byte()?.is_some() {}
+            } else {
+                return Ok(next);
+            }
+        }
+    }
+
+    fn take(&mut self, token: &str) -> io::Result<bool> {
+        self.peek()?;
+        self.take_here(token)
+    }
+
+    fn take_here(&mut self, token: &str) -> io::Result<bool> {
+        let is_next = self.0.rest()?.starts_with(token.as_bytes());
+        self.0.pass(if is_next { token.len() } else { 0 });
+        Ok(is_next)
+    }
+
+    fn byte(&mut self) -> io::Result<Option<u8>> {
+        let next = self.0.rest()?.first().copied();
+        self.0.pass(1);
+        Ok(next)
+    }
+
+    /// The letters, digits and `marks` that come next.
+    fn word(&mut self, marks: &[u8]) -> io::Result<String> {
+        let bytes = self
+            .0
+            .rest()?
+            .iter()
+            .take_while(|byte| byte.is_ascii_alphanumeric() || marks.contains(byte));
+        let word: String = bytes.map(|byte| char::from(*byte)).collect();
+        self.0.pass(word.len());
+        Ok(word)
+    }
+
+    fn value(&mut self, levels: usize) -> Result<AttributeValue, Fault> {
+        let levels = levels
+            .checked_sub(1)
+            .ok_or(Fault::Item("Nesting Levels have exceeded supported limits"))?;
+        if self.take("{{")? {
+            return self.blob();
+        }
+        if self.take("{")? {
+            let fields =
+                self.sequence("}", |from| Ok((from.field_name()?, from.value(levels)?)))?;
+            return Ok(AttributeValue::M(fields.into_iter().collect()));
+        }
+        if self.take("[")? {
+            return self
+                .sequence("]", |from| from.value(levels))
+                .map(AttributeValue::L);
+        }
+        if let Some(text) = self.string()? {
+            return Ok(AttributeValue::S(text));
+        }
+        let word = if self.take("'")? {
+            self.quoted("'")?
+        } else {
+            self.word(b"$_.+-")?
+        };
+        match word.as_str() {
+            "true" | "false" => Ok(AttributeValue::Bool(word == "true")),
+            _ if word.split('.').next() == Some("null") => Ok(AttributeValue::Null),
+            "$dynamodb_SS" => self
+                .set(|of| {
+                    if let AttributeValue::S(one) = of {
+                        Some(one)
+                    } else {
+                        None
+                    }
+                })
+                .map(AttributeValue::SS),
+            "$dynamodb_NS" => self
+                .set(|of| {
+                    if let AttributeValue::N(one) = of {
+                        Some(one)
+                    } else {
+                        None
+                    }
+                })
+                .map(AttributeValue::NS),
+            "$dynamodb_BS" => self
+                .set(|of| {
+                    if let AttributeValue::B(one) = of {
+                        Some(one)
+                    } else {
+                        None
+                    }
+                })
+                .map(AttributeValue::BS),
+            _ => {
+                let number = word.replace('_', "").replace(['d', 'D'], "e").parse();
+                number
+                    .map(AttributeValue::N)
+                    .map_err(|_| Fault::Item("A value is of no type that DynamoDB has"))
+            }
+        }
+    }
+
+    fn sequence<T>(
+        &mut self,
+        end: &str,
+        one: impl Fn(&mut Values) -> Result<T, Fault>,
+    ) -> Result<Vec<T>, Fault> {
+        let mut all = Vec::new();
+        while !self.take(end)? {
+            all.push(one(self)?);
+            if !self.take(",")? && self.peek()? != end.bytes().next() {
+                return Err(Fault::Item("A comma or a closing bracket is missing"));
+            }
+        }
+        Ok(all)
+    }
+
+    fn set<T: Ord>(
+        &mut self,
+        member: fn(AttributeValue) -> Option<T>,
+    ) -> Result<BTreeSet<T>, Fault> {
+        const BAD: &str = "A set must be a list of different values of its type, and not empty";
+        if !(self.take("::")? && self.take("[")?) {
+            return Err(Fault::Item(BAD));
+        }
+        let members = self.sequence("]", |from| match from.peek()? {
+            // Sets take no level, so one within another would have no bound.
+            Some(b'$' | b'\'') if !from.0.rest()?.starts_with(b"'''") => Err(Fault::Item(BAD)),
+            _ => member(from.value(1)?).ok_or(Fault::Item(BAD)),
+        })?;
+        let count = members.len();
+        Some(BTreeSet::from_iter(members))
+            .filter(|set| count > 0 && set.len() == count)
+            .ok_or(Fault::Item(BAD))
+    }
+
+    fn field_name(&mut self) -> Result<String, Fault> {
+        let name = match self.string()? {
+            Some(name) => name,
+            None if self.take("'")? => self.quoted("'")?,
+            None => self.word(b"$_")?,
+        };
+        (!name.is_empty() && self.take(":")?)
+            .then_some(name)
+            .ok_or(Fault::Item("A field needs a name and a colon"))
+    }
+
+    fn blob(&mut self) -> Result<AttributeValue, Fault> {
+        let mut text = String::new();
+        loop {
+            self.0.pass_space()?;
+            match self.word(b"+/=")? {
+                part if part.is_empty() => break,
+                part => text += &part,
+            }
+        }
+        let is_closed = self.take_here("}}")?;
+        let bytes = STANDARD.decode(text).ok().filter(|_| is_closed);
+        bytes
+            .map(AttributeValue::B)
+            .ok_or(Fault::Item("A blob is not base64"))
+    }
+
+    /// The string that comes next, if one does. Long ones that follow each other are one.
+    fn string(&mut self) -> Result<Option<String>, Fault> {
+        if self.take("\"")? {
+            return self.quoted("\"").map(Some);
+        }
+        let mut text: Option<String> = None;
+        while self.take("'''")? {
+            text.get_or_insert_default().push_str(&self.quoted("'''")?);
+        }
+        Ok(text)
+    }
+
+    fn quoted(&mut self, quote: &str) -> Result<String, Fault> {
+        let mut bytes = Vec::new();
+        while !self.take_here(quote)? {
+            match self.byte()? {
+                Some(b'\\') if self.take_here("\n")? || self.take_here("\r\n")? => {}
+                Some(b'\\') => {
+                    let escaped = self
+                        .escaped()?
+                        .ok_or(Fault::Item("A string has an unknown escape"))?;
+                    bytes.extend(escaped.encode_utf8(&mut [0; 4]).bytes());
+                }
+                Some(byte) if byte != b'\n' || quote == "'''" => bytes.push(byte),
+                _ => return Err(Fault::Item("A string has no end")),
+            }
+        }
+        String::from_utf8(bytes).map_err(|_| Fault::Item("A string is not UTF-8"))
+    }
+
+    fn escaped(&mut self) -> io::Result<Option<char>> {
+        const LETTERS: &[u8] = b"0abtnvfr\"'?/\\";
+        const MEANT: &[u8] = b"\0\x07\x08\t\n\x0b\x0c\r\"'?/\\";
+        let code = match self.byte()? {
+            Some(b'x') => self.hexadecimal(2)?,
+            Some(b'U') => self.hexadecimal(8)?,
+            Some(b'u') => match self.hexadecimal(4)? {
+                Some(high @ 0xd800..0xdc00) if self.take_here("\\u")? => {
+                    let low = self
+                        .hexadecimal(4)?
+                        .filter(|low| (0xdc00..0xe000).contains(low));
+                    low.map(|low| 0x1_0000 + ((high & 0x3ff) << 10) + (low & 0x3ff))
+                }
+                code => code,
+            },
+            letter => LETTERS
+                .iter()
+                .position(|known| Some(*known) == letter)
+                .map(|at| MEANT[at].into()),
+        };
+        Ok(code.and_then(char::from_u32))
+    }
+
+    fn hexadecimal(&mut self, digits: usize) -> io::Result<Option<u32>> {
+        let text = self
+            .0
+            .rest()?
+            .get(..digits)
+            .and_then(|text| str::from_utf8(text).ok());
+        let code = text.and_then(|text| u32::from_str_radix(text, 16).ok());
+        self.0.pass(digits);
+        Ok(code)
+    }
+}

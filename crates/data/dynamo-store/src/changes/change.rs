@@ -1,0 +1,67 @@
+//! One change of one item.
+
+use quorate_dynamo_lang::{Item, KeySchema};
+use serde::{Deserialize, Serialize};
+
+use crate::bytes::Bytes;
+use crate::error::StoreError;
+use crate::{page, record};
+
+/// An item as it is stored. It is decoded only where somebody looks at it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Image(pub(crate) Bytes);
+
+impl Image {
+    /// The item.
+    ///
+    /// # Errors
+    /// When it is damaged.
+    pub fn item(&self) -> Result<Item, StoreError> {
+        Ok(record::decode_record(&self.0.0)?.item)
+    }
+}
+
+/// One change. An image that no tap had asked for is there, but empty.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// The moment from which a restore has it.
+    pub stamp_ms: u64,
+    pub(crate) key: Bytes,
+    /// The item before, if there was one.
+    pub old: Option<Image>,
+    /// The item afterwards, if there is one.
+    pub new: Option<Image>,
+    /// Whether the item was deleted because it had expired.
+    pub by_service: bool,
+}
+
+impl Change {
+    /// The item's key, as the store orders it.
+    #[must_use]
+    pub fn row(&self) -> &[u8] {
+        &self.key.0
+    }
+
+    /// The item's key attributes.
+    ///
+    /// # Errors
+    /// When the key is not one of this schema.
+    pub fn keys(&self, schema: &KeySchema) -> Result<Item, StoreError> {
+        page::decode_parts(std::slice::from_ref(schema), self.row())
+    }
+
+    /// About how many bytes it takes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        let images = self.old.iter().chain(&self.new);
+        self.row().len() + images.map(|image| image.0.0.len()).sum::<usize>()
+    }
+}
+
+/// A row of the log. One without a change stands where shards begin and end, so that they have sequences and grow old.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Entry {
+    /// The log's clock, which never falls; a transaction's stamp may be lower.
+    pub(super) at_ms: u64,
+    pub(super) change: Option<Change>,
+}

@@ -1,0 +1,200 @@
+//! Reading a partition's changes, and its items as changes that make them.
+
+use std::ops::Range;
+
+use fjall::Readable;
+use serde::{Deserialize, Serialize};
+
+use super::change::{Change, Entry, Image};
+use super::log::{ChangeLog, Sequence};
+use crate::bytes::Bytes;
+use crate::error::{ReadError, StoreError};
+use crate::layout::{self, Space};
+use crate::partition::{Partition, Shared};
+use crate::record;
+use crate::spec::{HashRange, PartitionId, position_of};
+
+/// What a page has at most, as AWS's `GetRecords`.
+const PAGE_BYTES_MAX: usize = 1 << 20;
+
+/// Changes that follow each other.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangePage {
+    /// Each with its place.
+    pub changes: Vec<(Sequence, Change)>,
+    /// Where the next page begins.
+    pub next: Sequence,
+}
+
+/// A partition's positions and its changes, at one moment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    /// Which.
+    pub partition: PartitionId,
+    /// Its positions.
+    pub range: HashRange,
+    /// Its changes.
+    pub log: ChangeLog,
+    /// No later change has a stamp below this. A prepared transaction keeps it behind the log's clock.
+    pub settled_ms: u64,
+    /// Entries that no global index has confirmed.
+    pub outbox: u64,
+}
+
+impl ChangeLog {
+    pub(crate) fn load(shared: &Shared, id: PartitionId) -> Result<ChangeLog, StoreError> {
+        let stored = shared.rows.get(layout::change_log_row(id))?;
+        stored.map_or(Ok(ChangeLog::default()), |bytes| {
+            record::decode(&bytes, "log of changes")
+        })
+    }
+}
+
+impl Partition {
+    /// What it knows of its changes at this moment.
+    #[must_use]
+    pub fn change_log(&self) -> ChangeLog {
+        self.inner.state().head.log.clone()
+    }
+
+    /// Its positions and its changes.
+    ///
+    /// # Errors
+    /// When the store failed.
+    pub fn extent(&self) -> Result<Extent, StoreError> {
+        let _one = self.inner.applying();
+        let state = self.inner.serving()?;
+        let locks = if state.head.locks == 0 {
+            Vec::new()
+        } else {
+            self.locks(u64::MAX)?
+        };
+        let log = state.head.log.clone();
+        Ok(Extent {
+            partition: self.inner.id,
+            range: state.spec().range,
+            outbox: state.head.outbox_len,
+            settled_ms: locks
+                .iter()
+                .map(|lock| lock.at_ms)
+                .fold(log.clock_ms, u64::min),
+            log,
+        })
+    }
+
+    /// The first changes of a range that ends within the log; none when its beginning is no longer stored.
+    ///
+    /// # Errors
+    /// When the store failed.
+    pub fn changes(
+        &self,
+        range: Range<Sequence>,
+        limit: usize,
+    ) -> Result<Option<ChangePage>, StoreError> {
+        self.inner.serving()?;
+        let (mut page, mut bytes) = (
+            ChangePage {
+                changes: Vec::new(),
+                next: range.start,
+            },
+            0,
+        );
+        while page.next < range.end && page.changes.len() < limit {
+            let Some(entry) = self.entry(page.next)? else {
+                return Ok(None);
+            };
+            bytes += entry.change.as_ref().map_or(0, Change::bytes);
+            if bytes > PAGE_BYTES_MAX && !page.changes.is_empty() {
+                break;
+            }
+            page.changes
+                .extend(entry.change.map(|change| (page.next, change)));
+            page.next = page.next.next();
+        }
+        Ok(Some(page))
+    }
+
+    /// The first place of the range that was written at or after a moment, else the range's end.
+    ///
+    /// # Errors
+    /// When the store failed.
+    pub fn first_change_since(
+        &self,
+        range: Range<Sequence>,
+        at_ms: u64,
+    ) -> Result<Sequence, StoreError> {
+        let (mut low, mut high) = (range.start.0, range.end.0);
+        while low < high {
+            let middle = low.midpoint(high);
+            if self
+                .entry(Sequence(middle))?
+                .is_none_or(|entry| entry.at_ms < at_ms)
+            {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
+        }
+        Ok(Sequence(low))
+    }
+
+    fn entry(&self, sequence: Sequence) -> Result<Option<Entry>, StoreError> {
+        let inner = &self.inner;
+        let stored = inner.found(
+            inner
+                .shared
+                .rows
+                .get(layout::change_row(inner.id, sequence)),
+        )?;
+        stored
+            .map(|bytes| inner.sound(record::decode(&bytes, "change")))
+            .transpose()
+    }
+
+    /// A page of items from a row on, each as the change that makes it; and the row at which the table goes on, here or in the
+    /// next partition. A table's first row is eight zeros.
+    ///
+    /// # Errors
+    /// When the row belongs elsewhere, or the store failed.
+    pub fn copy_from(&self, row: &[u8]) -> Result<(Vec<Change>, Option<Vec<u8>>), ReadError> {
+        let (state, moment) = {
+            let _one = self.inner.applying();
+            (self.inner.serving()?, self.inner.shared.db.snapshot())
+        };
+        let spec = state.spec();
+        if !position_of(row).is_some_and(|position| spec.range.contains(position)) {
+            return Err(ReadError::WrongPartition);
+        }
+        let (_, to) = layout::positions(spec.table, Space::Items, spec.range);
+        let prefix = layout::space(spec.table, Space::Items).len();
+        let (mut items, mut bytes) = (Vec::new(), 0);
+        for found in moment.range(
+            &self.inner.shared.rows,
+            layout::row(spec.table, Space::Items, row)..to,
+        ) {
+            let (key, image) = self
+                .inner
+                .sound(found.into_inner().map_err(StoreError::from))?;
+            let key = key[prefix..].to_vec();
+            if bytes >= PAGE_BYTES_MAX {
+                return Ok((items, Some(key)));
+            }
+            bytes += key.len() + image.len();
+            let new = Some(Image(Bytes(image.to_vec())));
+            items.push(Change {
+                stamp_ms: 0,
+                key: Bytes(key),
+                old: None,
+                new,
+                by_service: false,
+            });
+        }
+        Ok((
+            items,
+            spec.range
+                .last
+                .checked_add(1)
+                .map(|next| next.to_be_bytes().to_vec()),
+        ))
+    }
+}

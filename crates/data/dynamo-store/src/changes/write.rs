@@ -1,0 +1,136 @@
+//! How effects add to a partition's changes, and take from them.
+
+use super::change::{Change, Entry, Image};
+use super::log::{ChangeLog, Sequence, TapId, Taps};
+use crate::bytes::Bytes;
+use crate::effect::{Outcome, WriteEffect};
+use crate::error::StoreError;
+use crate::layout::{self, Space};
+use crate::record;
+use crate::spec::{PartitionId, SourceId};
+use crate::work::Work;
+
+/// Rows that one effect removes: writes wait behind it.
+const SWEPT_MAX: u64 = 2_048;
+
+/// The log's next row.
+fn append(
+    log: &mut ChangeLog,
+    partition: PartitionId,
+    change: Option<Change>,
+) -> (Vec<u8>, Vec<u8>) {
+    let row = layout::change_row(partition, log.next);
+    log.next = log.next.next();
+    (
+        row,
+        record::encode(&Entry {
+            at_ms: log.clock_ms,
+            change,
+        }),
+    )
+}
+
+impl Work<'_> {
+    fn append(&mut self, change: Option<Change>) {
+        let (row, entry) = append(&mut self.head.log, self.inner.id, change);
+        self.put(row, entry);
+    }
+
+    fn source(&self, partition: PartitionId) -> SourceId {
+        SourceId {
+            partition,
+            generation: self.described.generation,
+        }
+    }
+
+    /// Notes a write, before its item is replaced. A transaction brings its stamp.
+    pub(crate) fn note_change(
+        &mut self,
+        write: &WriteEffect,
+        stamp_ms: Option<u64>,
+    ) -> Result<(), StoreError> {
+        let log = &mut self.head.log;
+        let open = || log.taps.list.iter().filter(|tap| tap.is_open);
+        if open().next().is_none() {
+            return Ok(());
+        }
+        let (wants_old, wants_new) = (
+            open().any(|tap| tap.old_images),
+            open().any(|tap| tap.new_images),
+        );
+        let stamp_ms = stamp_ms.unwrap_or(log.clock_ms.max(write.version >> 16));
+        log.clock_ms = log.clock_ms.max(stamp_ms);
+        let old = match write.old_bytes {
+            Some(_) if wants_old => {
+                self.get(&layout::row(self.spec().table, Space::Items, &write.key.0))?
+            }
+            there => there.map(|_| Vec::new()),
+        };
+        let new = write.image.as_ref().map(|image| {
+            if wants_new {
+                image.clone()
+            } else {
+                Bytes::default()
+            }
+        });
+        self.append(Some(Change {
+            stamp_ms,
+            key: write.key.clone(),
+            old: old.map(Bytes).map(Image),
+            new: new.map(Image),
+            by_service: write.by_service,
+        }));
+        Ok(())
+    }
+
+    pub(crate) fn apply_taps(&mut self, taps: Taps, clock_ms: u64) -> Outcome {
+        let own = self.source(self.inner.id);
+        let log = &mut self.head.log;
+        let is_newer = taps.revision > log.taps.revision;
+        if is_newer || log.is_used() {
+            log.clock_ms = log.clock_ms.max(clock_ms);
+        }
+        if is_newer {
+            log.set_taps(taps, own);
+            self.append(None);
+        }
+        Outcome::Applied
+    }
+
+    pub(crate) fn apply_release(&mut self, taps: &[(TapId, Sequence)]) -> Outcome {
+        let log = &mut self.head.log;
+        for (tap, before) in taps {
+            log.release(*tap, *before);
+        }
+        let swept = log.first.0..log.needed().0.min(log.first.0 + SWEPT_MAX);
+        log.first = Sequence(swept.end);
+        for sequence in swept {
+            self.remove(layout::change_row(self.inner.id, Sequence(sequence)));
+        }
+        Outcome::Applied
+    }
+
+    /// Ends the open shards, and begins a child of each in both halves. Returns the upper half's log.
+    pub(crate) fn split_changes(&mut self, right: PartitionId) -> ChangeLog {
+        if !self.head.log.is_used() {
+            return ChangeLog::default();
+        }
+        let parents = self.head.log.close_all();
+        self.append(None);
+        let (lower, upper) = (self.source(self.inner.id), self.source(right));
+        let log = &mut self.head.log;
+        let mut born = ChangeLog {
+            shards: Vec::new(),
+            first: log.next,
+            ..log.clone()
+        };
+        for parent in parents {
+            log.open(parent.tap, lower, Some(parent.id));
+            born.open(parent.tap, upper, Some(parent.id));
+        }
+        self.append(None);
+        let (row, entry) = append(&mut born, right, None);
+        self.put(row, entry);
+        born
+    }
+}

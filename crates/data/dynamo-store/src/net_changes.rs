@@ -1,0 +1,54 @@
+//! What many changes come to, one for each item. On disk, as a day's changes need not fit into memory; nothing is synced.
+
+use std::path::Path;
+
+use fjall::{Keyspace, KeyspaceCreateOptions};
+use quorate_journal::Database;
+
+use crate::changes::Change;
+use crate::error::StoreError;
+use crate::record;
+
+/// Changes by their items.
+pub struct NetChanges {
+    rows: Keyspace,
+    _db: Database,
+}
+
+impl NetChanges {
+    /// Begins with none, in a folder that the caller removes afterwards.
+    ///
+    /// # Errors
+    /// When the folder cannot be written.
+    pub fn open(folder: &Path) -> Result<NetChanges, StoreError> {
+        let db = Database::open(folder, |builder| builder.manual_journal_persist(true))?;
+        let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
+        Ok(NetChanges { rows, _db: db })
+    }
+
+    /// Adds the next change of an item. The item's first change keeps saying what it was before.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn add(&self, mut change: Change) -> Result<(), StoreError> {
+        if let Some(earlier) = self.rows.get(change.row())? {
+            change.old = record::decode::<Change>(&earlier, "change")?.old;
+        }
+        Ok(self.rows.insert(change.row(), record::encode(&change))?)
+    }
+
+    /// Whether a change of the same item was added.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn has(&self, change: &Change) -> Result<bool, StoreError> {
+        Ok(self.rows.contains_key(change.row())?)
+    }
+
+    /// One change for each item.
+    pub fn all(&self) -> impl Iterator<Item = Result<Change, StoreError>> {
+        self.rows
+            .iter()
+            .map(|row| record::decode(&row.into_inner()?.1, "change"))
+    }
+}

@@ -1,0 +1,27 @@
+//! DynamoDB Streams. A stream is a tap of its table, and its shards are those that the partitions keep for that tap.
+
+mod describe;
+mod names;
+mod records;
+
+use bytes::Bytes;
+
+use crate::api::constraints::Body;
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+
+pub(crate) use names::{VIEW_TYPES, label, stream_arn, view_name, view_of};
+
+/// Runs an operation and returns the answer's body.
+pub(crate) async fn dispatch(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
+    let body = Body::parse(body)?;
+    let fields = body.fields();
+    let answer = match context.operation {
+        "ListStreams" => describe::list(context, &fields).await,
+        "DescribeStream" => describe::describe(context, &fields).await,
+        "GetShardIterator" => records::iterator(context, &fields).await,
+        "GetRecords" => records::records(context, &fields).await,
+        _ => Err(ApiError::unknown_operation()),
+    };
+    Ok(answer?.to_string().into_bytes())
+}

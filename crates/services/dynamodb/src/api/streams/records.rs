@@ -1,0 +1,205 @@
+//! `GetShardIterator` and `GetRecords`.
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_dynamo_lang::{KeySchema, item_bytes};
+use quorate_dynamo_store::{Change, ChangePage, Sequence, ShardId, StoreError};
+
+use crate::api::constraints::{Fields, required};
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::items::answer::item_value;
+use crate::api::streams::describe::{find, not_found};
+use crate::api::streams::names::{ShardIterator, sequence_name, sequence_of, shard_of, view_name};
+use crate::messages::{Answer, ChangeOp, Op, ShardPage, ShardRead, ShardStart};
+use crate::model::{PartitionNumber, PartitionRecord, Stream, TableRecord};
+use crate::routing::{Destination, RouteError};
+
+const RECORDS_MAX: usize = 1_000;
+const ITERATOR_TYPES: [&str; 5] = [
+    "TRIM_HORIZON",
+    "LATEST",
+    "AT_SEQUENCE_NUMBER",
+    "AFTER_SEQUENCE_NUMBER",
+    "AT_TIMESTAMP",
+];
+
+fn no_shard() -> ApiError {
+    not_found("Shard does not exist")
+}
+
+fn outside() -> ApiError {
+    ApiError::validation("Invalid SequenceNumber: it is not one of this shard")
+}
+
+pub(super) async fn iterator(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let (arn, shard) = (fields.text("StreamArn")?, fields.text("ShardId")?);
+    let kind = required(
+        "ShardIteratorType",
+        fields.choice("ShardIteratorType", &ITERATOR_TYPES)?,
+    )?;
+    let (number, since) = (fields.string("SequenceNumber")?, fields.time("Timestamp")?);
+    fields.all_known()?;
+    let (table, stream) = find(context, arn).await?;
+    let shard = shard_of(shard).ok_or_else(no_shard)?;
+    let at = |number| sequence_of(shard, number).ok_or_else(outside);
+    let start = match (kind, number, since) {
+        ("TRIM_HORIZON", None, None) => ShardStart::Oldest,
+        ("LATEST", None, None) => ShardStart::Latest,
+        ("AT_SEQUENCE_NUMBER", Some(number), None) => ShardStart::At(at(number)?),
+        ("AFTER_SEQUENCE_NUMBER", Some(number), None) => ShardStart::At(at(number)?.next()),
+        ("AT_TIMESTAMP", None, Some(since)) if since <= UnixMillis::now() => {
+            ShardStart::Since(since)
+        }
+        ("AT_TIMESTAMP", None, Some(_)) => {
+            return Err(ApiError::validation("Timestamp must not be in the future"));
+        }
+        _ => {
+            return Err(ApiError::validation(
+                "AT_SEQUENCE_NUMBER and AFTER_SEQUENCE_NUMBER need a SequenceNumber, and AT_TIMESTAMP a Timestamp; no other \
+                 ShardIteratorType takes them",
+            ));
+        }
+    };
+    let (page, _) = read(
+        context,
+        &table.record,
+        ShardRead {
+            tap: stream.tap,
+            shard,
+            start,
+            limit: 0,
+        },
+    )
+    .await?;
+    let iterator = ShardIterator {
+        table: table.id,
+        tap: stream.tap,
+        shard,
+        next: page.next,
+    };
+    Ok(json!({ "ShardIterator": iterator.write(UnixMillis::now()) }))
+}
+
+pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+    let (text, limit) = (
+        fields.text("ShardIterator")?,
+        fields.count("Limit", RECORDS_MAX)?,
+    );
+    fields.all_known()?;
+    let mut iterator = ShardIterator::read(text, UnixMillis::now())?;
+    let (tap, shard) = (iterator.tap, iterator.shard);
+    // Readers take "not found" for a shard's end, so a view that is behind must not say it.
+    let table = context.table(&iterator.table).await?.record;
+    let stream = table
+        .taps
+        .streams()
+        .iter()
+        .find(|stream| stream.tap == tap)
+        .ok_or_else(no_shard)?;
+    let (page, is_end) = read(
+        context,
+        &table,
+        ShardRead {
+            tap,
+            shard,
+            start: ShardStart::At(iterator.next),
+            limit,
+        },
+    )
+    .await?;
+    let schema = table.schema();
+    let records = page
+        .changes
+        .iter()
+        .map(|(at, change)| record(context, (stream, &schema), (shard, *at), change));
+    let records: Result<Value, _> = records.collect();
+    let mut answer = json!({});
+    answer["Records"] = records.map_err(|error| ApiError::internal(error.to_string()))?;
+    if !is_end {
+        iterator.next = page.next;
+        answer["NextShardIterator"] = json!(iterator.write(UnixMillis::now()));
+    }
+    Ok(answer)
+}
+
+/// A page of a shard, and whether the shard ends with it.
+async fn read(
+    context: &Context<'_>,
+    table: &TableRecord,
+    asked: ShardRead,
+) -> Result<(ChangePage, bool), ApiError> {
+    let number = PartitionNumber(asked.shard.partition.0);
+    let partition = context
+        .catalog()
+        .view()
+        .read::<PartitionRecord>(&number.record_id())?;
+    if partition.is_none_or(|partition| partition.record.table != table.number) {
+        return Err(no_shard());
+    }
+    match context
+        .region
+        .calls
+        .repeat(
+            &Destination::Partition(number),
+            Op::Changes(ChangeOp::Shard(asked)),
+        )
+        .await?
+    {
+        Answer::Shard(ShardPage::Read { page, is_end }) => Ok((page, is_end)),
+        Answer::Shard(ShardPage::Gone) => Err(no_shard()),
+        Answer::Shard(ShardPage::Outside) => Err(outside()),
+        Answer::Shard(ShardPage::Trimmed) => Err(ApiError::dynamodb(
+            "TrimmedDataAccessException",
+            "The operation attempted to read past the oldest stream record in a shard.",
+        )),
+        _ => Err(RouteError::unexpected().into()),
+    }
+}
+
+fn record(
+    context: &Context<'_>,
+    (stream, schema): (&Stream, &KeySchema),
+    (shard, at): (ShardId, Sequence),
+    change: &Change,
+) -> Result<Value, StoreError> {
+    let keys = change.keys(schema)?;
+    let mut bytes = item_bytes(&keys);
+    let mut record = json!({
+        "eventID": format!("{:012x}{:08x}{:012x}", stream.tap.0, shard.partition.0, at.0),
+        "eventName": match (&change.old, &change.new) {
+            (None, _) => "INSERT",
+            (_, None) => "REMOVE",
+            _ => "MODIFY",
+        },
+        "eventVersion": "1.1",
+        "eventSource": "aws:dynamodb",
+        "awsRegion": context.region.name,
+        "dynamodb": {
+            "ApproximateCreationDateTime": change.stamp_ms / 1_000,
+            "Keys": item_value(&keys),
+            "SequenceNumber": sequence_name(shard, at),
+            "StreamViewType": view_name(stream.view),
+        },
+    });
+    for (name, image, is_wanted) in [
+        ("OldImage", &change.old, stream.view.old),
+        ("NewImage", &change.new, stream.view.new),
+    ] {
+        if let Some(image) = image.as_ref().filter(|_| is_wanted) {
+            let item = image.item()?;
+            bytes += item_bytes(&item);
+            record["dynamodb"][name] = item_value(&item);
+        }
+    }
+    record["dynamodb"]["SizeBytes"] = json!(bytes);
+    if change.by_service {
+        record["userIdentity"] =
+            json!({ "Type": "Service", "PrincipalId": "dynamodb.amazonaws.com" });
+    }
+    Ok(record)
+}

@@ -1,0 +1,201 @@
+//! `CreateBackup`, `DescribeBackup`, `ListBackups` and `DeleteBackup`.
+
+use serde_json::{Value, json};
+
+use quorate_control::{Stored, retry};
+
+use crate::api::constraints::{Fields, below_table, check, required};
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::shown::{page, present, seconds};
+use crate::api::tables::backups::source;
+use crate::api::tables::describe::{billing_mode, table_description};
+use crate::backups::{close, is_read};
+use crate::model::{Backup, BackupKind, BackupState, TableRecord, TableStatus, TtlStatus};
+
+const PAGE_MAX: usize = 100;
+
+pub(in crate::api::tables) async fn create(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let (table, name) = (
+        required("TableName", fields.table(context, "TableName")?)?,
+        fields.text("BackupName")?,
+    );
+    fields.all_known()?;
+    check("BackupName", |violations, at| {
+        violations.name(at, name);
+        violations.length(at, name, 3, 255);
+    })?;
+    let begin = || async {
+        source::begin(
+            context,
+            &source::table(context, table).await?,
+            BackupKind::Asked(name.to_owned()),
+        )
+        .await
+    };
+    Ok(json!({ "BackupDetails": details(context, &retry(begin).await?) }))
+}
+
+/// Whether users know of it as a backup.
+fn is_shown(backup: &Backup) -> bool {
+    backup.state != BackupState::Deleting && !matches!(backup.kind, BackupKind::Continuous(_))
+}
+
+pub(super) async fn find(context: &Context<'_>, arn: &str) -> Result<Stored<Backup>, ApiError> {
+    let (table, id) = below_table(context, arn, "backup")
+        .ok_or_else(|| ApiError::validation("Invalid Backup ARN"))?;
+    let found = context.catalog().read::<Backup>(id).await?;
+    let found = found.filter(|found| found.record.table_name == table && is_shown(&found.record));
+    found.ok_or_else(|| {
+        ApiError::dynamodb(
+            "BackupNotFoundException",
+            format!("Backup not found: {arn}"),
+        )
+    })
+}
+
+pub(in crate::api::tables) async fn describe(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let arn = fields.text("BackupArn")?;
+    fields.all_known()?;
+    Ok(description(context, &find(context, arn).await?.record))
+}
+
+pub(in crate::api::tables) async fn delete(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let arn = fields.text("BackupArn")?;
+    fields.all_known()?;
+    let deleted = retry(|| async {
+        let backup = find(context, arn).await?;
+        if backup.record.kind == BackupKind::OfDeleted {
+            let why = format!(
+                "User is not allowed to delete the system backup with arn {arn}. It expires by itself"
+            );
+            return Err(Attempt::from(ApiError::validation(why)));
+        }
+        if is_read(context.catalog().view(), &backup.id)? {
+            return Err(ApiError::dynamodb(
+                "BackupInUseException",
+                format!("Backup is being used to restore a table: {arn}"),
+            )
+            .into());
+        }
+        close(context.catalog(), &backup, BackupState::Deleting).await?;
+        Ok(Backup {
+            state: BackupState::Deleting,
+            ..backup.record
+        })
+    });
+    Ok(description(context, &deleted.await?))
+}
+
+pub(in crate::api::tables) async fn list(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let table = fields.table(context, "TableName")?;
+    let (from, to) = (
+        fields.time("TimeRangeLowerBound")?,
+        fields.time("TimeRangeUpperBound")?,
+    );
+    let kind = fields
+        .choice("BackupType", &["USER", "SYSTEM", "AWS_BACKUP", "ALL"])?
+        .unwrap_or("USER");
+    let (limit, after) = (
+        fields.count("Limit", PAGE_MAX)?,
+        fields.string("ExclusiveStartBackupArn")?,
+    );
+    fields.all_known()?;
+    let all = context.catalog().list::<Backup>().await?;
+    let wanted = all.iter().map(|stored| &stored.record).filter(|backup| {
+        is_shown(backup)
+            && table.is_none_or(|table| table == backup.table_name)
+            && from.is_none_or(|from| from <= backup.created_at())
+            && to.is_none_or(|to| backup.created_at() < to)
+    });
+    let shown = wanted.map(|backup| {
+        let mut shown = details(context, backup);
+        shown["TableName"] = json!(backup.table_name);
+        shown["TableId"] = json!(backup.table.table_id);
+        shown["TableArn"] = json!(context.table_arn(&backup.table_name));
+        (context.backup_arn(&backup.table_name, &backup.id()), shown)
+    });
+    let (backups, last) = page(
+        shown.filter(|(_, shown)| kind == "ALL" || shown["BackupType"] == kind),
+        after,
+        limit,
+    );
+    Ok(present(
+        json!({ "BackupSummaries": backups, "LastEvaluatedBackupArn": last }),
+    ))
+}
+
+/// Items and bytes, as of the newest base.
+fn size(backup: &Backup) -> (u64, u64) {
+    backup
+        .chain
+        .bases
+        .last()
+        .map_or((0, 0), |base| (base.items, base.bytes))
+}
+
+fn details(context: &Context<'_>, backup: &Backup) -> Value {
+    let (kind, name) = match &backup.kind {
+        BackupKind::Asked(name) => ("USER", name.clone()),
+        _ => (
+            "SYSTEM",
+            format!("{}$DeletedTableBackup", backup.table_name),
+        ),
+    };
+    present(json!({
+        "BackupArn": context.backup_arn(&backup.table_name, &backup.id()),
+        "BackupName": name,
+        "BackupType": kind,
+        "BackupStatus": match backup.state {
+            BackupState::Open => "CREATING",
+            BackupState::Whole => "AVAILABLE",
+            BackupState::Deleting => "DELETED",
+        },
+        "BackupSizeBytes": size(backup).1,
+        "BackupCreationDateTime": seconds(backup.created_at()),
+        "BackupExpiryDateTime": backup.expires_at().map(seconds),
+    }))
+}
+
+fn description(context: &Context<'_>, backup: &Backup) -> Value {
+    let record = TableRecord {
+        status: TableStatus::Active,
+        ..backup.table.clone()
+    };
+    let table = table_description(context, &backup.table_name, &record);
+    let ttl = record.ttl.filter(|ttl| ttl.status == TtlStatus::Enabled);
+    present(json!({ "BackupDescription": {
+        "BackupDetails": details(context, backup),
+        "SourceTableDetails": {
+            "TableName": table["TableName"],
+            "TableId": table["TableId"],
+            "TableArn": table["TableArn"],
+            "KeySchema": table["KeySchema"],
+            "TableCreationDateTime": table["CreationDateTime"],
+            "ProvisionedThroughput": table["ProvisionedThroughput"],
+            "OnDemandThroughput": table["OnDemandThroughput"],
+            "BillingMode": billing_mode(record.billing),
+            "ItemCount": size(backup).0,
+            "TableSizeBytes": size(backup).1,
+        },
+        "SourceTableFeatureDetails": {
+            "LocalSecondaryIndexes": table["LocalSecondaryIndexes"],
+            "GlobalSecondaryIndexes": table["GlobalSecondaryIndexes"],
+            "StreamDescription": table["StreamSpecification"],
+            "SSEDescription": table["SSEDescription"],
+            "TimeToLiveDescription": ttl.map(|ttl| json!({ "TimeToLiveStatus": "ENABLED", "AttributeName": ttl.attribute })),
+        },
+    } }))
+}

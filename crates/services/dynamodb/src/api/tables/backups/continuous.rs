@@ -1,0 +1,176 @@
+//! `UpdateContinuousBackups` and `DescribeContinuousBackups`, and the moments that a table can be brought back to.
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn, retry};
+
+use crate::api::constraints::{Body, check};
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::shown::seconds;
+use crate::api::tables::backups::source;
+use crate::api::tables::read::named_table;
+use crate::backups::close;
+use crate::model::{
+    Backup, BackupKind, BackupMoment, BackupState, DAYS_MAX, TableRecord, TableStatus,
+};
+
+/// A table's continuous backup, if it has one.
+async fn backup_of(
+    context: &Context<'_>,
+    table: &TableRecord,
+) -> Result<Option<Stored<Backup>>, ApiError> {
+    match table.taps.recovery() {
+        Some(tap) => Ok(context
+            .catalog()
+            .read(&Backup::id_of(table.number, tap))
+            .await?),
+        None => Ok(None),
+    }
+}
+
+pub(in crate::api::tables) async fn describe(
+    context: &Context<'_>,
+    body: &Body<'_>,
+) -> Result<Value, ApiError> {
+    let table = source::table(context, named_table(context, body)?).await?;
+    let recovery = match backup_of(context, &table.record)
+        .await?
+        .map(|stored| stored.record)
+    {
+        Some(
+            backup @ Backup {
+                kind: BackupKind::Continuous(days),
+                ..
+            },
+        ) => {
+            let (earliest, latest) = backup.window(UnixMillis::now());
+            json!({
+                "PointInTimeRecoveryStatus": "ENABLED",
+                "RecoveryPeriodInDays": days,
+                "EarliestRestorableDateTime": seconds(earliest),
+                "LatestRestorableDateTime": seconds(latest),
+            })
+        }
+        _ => json!({ "PointInTimeRecoveryStatus": "DISABLED" }),
+    };
+    Ok(
+        json!({ "ContinuousBackupsDescription": { "ContinuousBackupsStatus": "ENABLED", "PointInTimeRecoveryDescription": recovery } }),
+    )
+}
+
+pub(in crate::api::tables) async fn update(
+    context: &Context<'_>,
+    body: &Body<'_>,
+) -> Result<Value, ApiError> {
+    const NAME: &str = "PointInTimeRecoverySpecification";
+    let asked = body.fields().structure(NAME, NAME)?.unwrap_or_default();
+    let enabled = asked.boolean("PointInTimeRecoveryEnabled")?;
+    let days = asked.count("RecoveryPeriodInDays", DAYS_MAX as usize);
+    let name = named_table(context, body)?;
+    check(NAME, |violations, at| {
+        violations.required(&at.member("PointInTimeRecoveryEnabled"), enabled.as_ref())
+    })?;
+    let days = (enabled == Some(true)).then_some(days).transpose()?;
+    retry(|| {
+        switch(
+            context,
+            name,
+            days.map(|days| BackupKind::Continuous(days as u64)),
+        )
+    })
+    .await?;
+    describe(context, body).await
+}
+
+async fn switch(
+    context: &Context<'_>,
+    name: &str,
+    wanted: Option<BackupKind>,
+) -> Result<(), Attempt> {
+    let (catalog, table) = (context.catalog(), source::table(context, name).await?);
+    match (
+        backup_of(context, &table.record).await?,
+        wanted,
+        table.record.status,
+    ) {
+        (None, None, _) => Ok(()),
+        // This also lets a table go whose last backup cannot be made.
+        (Some(backup), None, _) => Ok(close(catalog, &backup, BackupState::Deleting).await?),
+        (_, Some(_), TableStatus::Deleting) => Err(source::no_table(name).into()),
+        (_, Some(_), TableStatus::Creating) => {
+            let why =
+                format!("Backups are being enabled for the table: {name}. Please retry later");
+            Err(ApiError::dynamodb("ContinuousBackupsUnavailableException", why).into())
+        }
+        (None, Some(kind), _) => source::begin(context, &table, kind).await.map(drop),
+        (Some(backup), Some(kind), _) => {
+            let txn = Txn::new().require(&table).replace(
+                &backup,
+                &Backup {
+                    kind,
+                    ..backup.record.clone()
+                },
+            );
+            Ok(catalog.commit(txn).await.map(drop)?)
+        }
+    }
+}
+
+/// A table with its continuous backup.
+pub(super) struct Recoverable {
+    pub(super) table: TableRecord,
+    pub(super) backup: Stored<Backup>,
+    /// Has all that was acknowledged so far. Who reads it waits until the archive has it.
+    present: UnixMillis,
+}
+
+impl Recoverable {
+    pub(super) async fn find(context: &Context<'_>, name: &str) -> Result<Recoverable, ApiError> {
+        let table = source::table(context, name).await?.record;
+        let Some(backup) = backup_of(context, &table).await? else {
+            let why = format!("Point in time recovery is not enabled for table '{name}'");
+            return Err(ApiError::dynamodb(
+                "PointInTimeRecoveryUnavailableException",
+                why,
+            ));
+        };
+        let present = match context.region.calls.fix_moment(name, &table).await {
+            Ok(present) => present,
+            Err(error) => {
+                // A table that has lost its quorum is just the one that people need back.
+                tracing::warn!(table = name, %error, "a table is recovered from what is archived");
+                backup.record.window(UnixMillis::now()).1
+            }
+        };
+        Ok(Recoverable {
+            table,
+            backup,
+            present,
+        })
+    }
+
+    /// The moment that was asked for, else the present. One outside the window is refused with `code`.
+    pub(super) fn moment(
+        &self,
+        asked: Option<UnixMillis>,
+        code: &'static str,
+    ) -> Result<BackupMoment, ApiError> {
+        let (earliest, _) = self.backup.record.window(UnixMillis::now());
+        let moment = asked.unwrap_or(self.present);
+        // Some SDKs send whole seconds, also of the earliest time that they were told.
+        if moment.0 < earliest.0 - earliest.0 % 1_000 || moment > self.present {
+            let why = format!(
+                "The time {moment} is not within the recovery window: it must be between {earliest} and {}",
+                self.present
+            );
+            return Err(ApiError::dynamodb(code, why));
+        }
+        Ok(BackupMoment {
+            backup: self.backup.id.clone(),
+            table_name: self.backup.record.table_name.clone(),
+            moment: moment.max(earliest),
+        })
+    }
+}

@@ -1,0 +1,124 @@
+//! `ExportTableToPointInTime`.
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Txn, retry};
+use quorate_dynamo_files::Encoding;
+
+use crate::api::constraints::{Fields, required};
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::shown::seconds;
+use crate::api::tables::backups::continuous::Recoverable;
+use crate::api::tables::backups::transfer::{Asked, EXPORTS, TEXT_CHARS_MAX, answer, new_id};
+use crate::model::{DAY_MS, Export, Increment, Tally, Transfer, Way};
+
+const BAD_TIME: &str = "InvalidExportTimeException";
+
+pub(in crate::api::tables) async fn export(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+    body: &Bytes,
+) -> Result<Value, ApiError> {
+    let name = required("TableArn", fields.table(context, "TableArn")?)?;
+    let asked = Asked::read(body, fields, fields, "S3Prefix")?;
+    let encoding = match fields.choice("ExportFormat", &["DYNAMODB_JSON", "ION"])? {
+        Some("ION") => Encoding::Ion,
+        _ => Encoding::Json,
+    };
+    let sse_algorithm = fields
+        .choice("S3SseAlgorithm", &["AES256", "KMS"])?
+        .unwrap_or("AES256");
+    let sse_key = fields.bounded("S3SseKmsKeyId", 2 * TEXT_CHARS_MAX)?;
+    let (increment, moment) = read_times(fields)?;
+    fields.all_known()?;
+    let begun = retry(|| async {
+        if let Some(earlier) = asked.repeated(context, &EXPORTS).await? {
+            return Ok(earlier);
+        }
+        let source = Recoverable::find(context, name).await?;
+        let (of, mut increment) = (source.moment(moment, BAD_TIME)?, increment);
+        if let Some(Increment { from, .. }) = &mut increment {
+            *from = source.moment(Some(*from), BAD_TIME)?.moment;
+            if !(1..=DAY_MS).contains(&of.moment.millis_since(*from)) {
+                let why = "ExportToTime must be after ExportFromTime, by 24 hours at most";
+                return Err(Attempt::from(ApiError::dynamodb(BAD_TIME, why)));
+            }
+        }
+        let export = Export {
+            of,
+            increment,
+            encoding,
+            sse_algorithm: sse_algorithm.to_owned(),
+            sse_key: sse_key.clone(),
+        };
+        let (id, transfer) = (
+            new_id(),
+            asked.transfer(context.table_arn(name), &source.table, Way::Export(export)),
+        );
+        // See `backups::is_read`.
+        let txn = Txn::new().replace(&source.backup, &source.backup.record);
+        context.catalog().commit(txn.insert(&id, &transfer)).await?;
+        Ok(answer(context, &id, &transfer))
+    });
+    Ok(begun.await?)
+}
+
+fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMillis>), ApiError> {
+    const NAME: &str = "IncrementalExportSpecification";
+    let kind = fields.choice("ExportType", &["FULL_EXPORT", "INCREMENTAL_EXPORT"])?;
+    match (
+        kind == Some("INCREMENTAL_EXPORT"),
+        fields.structure(NAME, NAME)?,
+        fields.time("ExportTime")?,
+    ) {
+        (false, None, moment) => Ok((None, moment)),
+        (true, Some(fields), None) => {
+            let view = fields.choice("ExportViewType", &["NEW_IMAGE", "NEW_AND_OLD_IMAGES"])?;
+            let from = required("ExportFromTime", fields.time("ExportFromTime")?)?;
+            Ok((
+                Some(Increment {
+                    from,
+                    old_images: view != Some("NEW_IMAGE"),
+                }),
+                fields.time("ExportToTime")?,
+            ))
+        }
+        _ => Err(ApiError::invalid(
+            "An INCREMENTAL_EXPORT, and no other, takes an IncrementalExportSpecification in place of an ExportTime",
+        )),
+    }
+}
+
+/// The members that only exports have.
+pub(super) fn shown(
+    id: &str,
+    transfer: &Transfer,
+    export: &Export,
+    tally: Option<&Tally>,
+) -> Value {
+    let (tally, moment) = (
+        tally.filter(|tally| tally.failure.is_none()),
+        seconds(export.of.moment),
+    );
+    json!({
+        "ExportType": export.increment.map_or("FULL_EXPORT", |_| "INCREMENTAL_EXPORT"),
+        "ExportFormat": export.encoding.name(),
+        "ExportTime": export.increment.is_none().then_some(&moment),
+        "IncrementalExportSpecification": export.increment.map(|increment| json!({
+            "ExportFromTime": seconds(increment.from),
+            "ExportToTime": moment,
+            "ExportViewType": increment.view(),
+        })),
+        "S3Bucket": transfer.place.bucket,
+        "S3BucketOwner": transfer.place.owner,
+        "S3Prefix": transfer.place.prefix,
+        "S3SseAlgorithm": export.sse_algorithm,
+        "S3SseKmsKeyId": export.sse_key,
+        "ExportManifest": tally.map(|_| transfer.key(&format!("{id}/manifest-summary.json"))),
+        "ItemCount": tally.map(|tally| tally.items),
+        "BilledSizeBytes": tally.map(|tally| tally.bytes),
+    })
+}

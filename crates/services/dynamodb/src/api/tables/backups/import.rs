@@ -1,0 +1,142 @@
+//! `ImportTable`.
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use quorate_control::{Txn, retry};
+use quorate_dynamo_files::{Compression, Encoding, Format};
+
+use crate::api::constraints::{Fields, required};
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::tables::backups::source::require_archive;
+use crate::api::tables::backups::transfer::{Asked, IMPORTS, answer, new_id};
+use crate::api::tables::create::{asked_table, insert};
+use crate::api::tables::describe::{billing_mode, table_description};
+use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, Way};
+
+/// Of a `HeaderList`, which is kept in the catalog.
+const HEADER_BYTES_MAX: usize = 64 << 10;
+
+pub(in crate::api::tables) async fn import(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+    body: &Bytes,
+) -> Result<Value, ApiError> {
+    let part = |name| required(name, fields.structure(name, name)?);
+    let asked = Asked::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
+    let format = read_format(fields)?;
+    let compression = match fields.choice("InputCompressionType", &["GZIP", "ZSTD", "NONE"])? {
+        Some("GZIP") => Compression::Gzip,
+        Some("ZSTD") => Compression::Zstd,
+        _ => Compression::None,
+    };
+    let (name, mut table) = asked_table(context, &part("TableCreationParameters")?)?;
+    fields.all_known()?;
+    require_archive(context).await?;
+    let id = new_id();
+    table.filling = Some(Filling::Import(id.clone()));
+    let transfer = |table: &TableRecord| {
+        let import = Import {
+            table_name: name.to_owned(),
+            table: table.clone(),
+            format: format.clone(),
+            compression,
+        };
+        asked.transfer(
+            context.table_arn(name),
+            table,
+            Way::Import(Box::new(import)),
+        )
+    };
+    let begun = retry(|| async {
+        if let Some(earlier) = asked.repeated(context, &IMPORTS).await? {
+            return Ok(earlier);
+        }
+        let table = insert(context, name, table.clone(), |table| {
+            Txn::new().insert(&id, &transfer(table))
+        })
+        .await?;
+        Ok::<_, Attempt>(answer(context, &id, &transfer(&table)))
+    });
+    Ok(begun.await?)
+}
+
+fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
+    let format = required(
+        "InputFormat",
+        fields.choice("InputFormat", &["DYNAMODB_JSON", "ION", "CSV"])?,
+    )?;
+    let options = fields
+        .structure("InputFormatOptions", "InputFormatOptions")?
+        .unwrap_or_default();
+    let csv = match (format, options.structure("Csv", "CsvOptions")?) {
+        ("CSV", csv) => csv.unwrap_or_default(),
+        (_, Some(_)) => {
+            return Err(ApiError::invalid(
+                "InputFormatOptions are for the InputFormat CSV alone",
+            ));
+        }
+        ("ION", None) => return Ok(Format::Typed(Encoding::Ion)),
+        (_, None) => return Ok(Format::Typed(Encoding::Json)),
+    };
+    let delimiter = csv
+        .choice("Delimiter", &[",", ";", ":", "|", "\t", " "])?
+        .map_or(b',', |text| text.as_bytes()[0]);
+    let header: Option<Vec<String>> = csv.strings("HeaderList")?.map(|names| {
+        names
+            .iter()
+            .map(|name| name.unwrap_or_default().to_owned())
+            .collect()
+    });
+    if header
+        .as_ref()
+        .is_some_and(|names| !(1..=HEADER_BYTES_MAX).contains(&names.join(",").len()))
+    {
+        return Err(ApiError::invalid(
+            "HeaderList must name a column, and have 64 KB at most",
+        ));
+    }
+    Ok(Format::Csv { delimiter, header })
+}
+
+/// The members that only imports have.
+pub(super) fn shown(
+    context: &Context<'_>,
+    place: &BucketPlace,
+    import: &Import,
+    tally: Option<&Tally>,
+) -> Value {
+    let table = table_description(context, &import.table_name, &import.table);
+    let (format, options) = match &import.format {
+        Format::Typed(encoding) => (encoding.name(), Value::Null),
+        Format::Csv { delimiter, header } => (
+            "CSV",
+            json!({ "Csv": { "Delimiter": char::from(*delimiter), "HeaderList": header } }),
+        ),
+    };
+    let tally = tally.cloned().unwrap_or_default();
+    json!({
+        "S3BucketSource": { "S3Bucket": place.bucket, "S3BucketOwner": place.owner, "S3KeyPrefix": place.prefix },
+        "InputFormat": format,
+        "InputFormatOptions": options,
+        "InputCompressionType": match import.compression {
+            Compression::None => "NONE",
+            Compression::Gzip => "GZIP",
+            Compression::Zstd => "ZSTD",
+        },
+        "TableCreationParameters": {
+            "TableName": table["TableName"],
+            "AttributeDefinitions": table["AttributeDefinitions"],
+            "KeySchema": table["KeySchema"],
+            "BillingMode": billing_mode(import.table.billing),
+            "ProvisionedThroughput": (import.table.billing == Billing::Provisioned).then_some(&table["ProvisionedThroughput"]),
+            "OnDemandThroughput": table["OnDemandThroughput"],
+            "GlobalSecondaryIndexes": table["GlobalSecondaryIndexes"],
+        },
+        "ProcessedSizeBytes": tally.bytes,
+        "ProcessedItemCount": tally.items + tally.skipped,
+        "ImportedItemCount": tally.items,
+        "ErrorCount": tally.skipped,
+    })
+}

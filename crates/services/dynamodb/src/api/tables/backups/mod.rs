@@ -1,0 +1,9 @@
+//! Backups, restores, exports and imports: requests write the records, `crate::backups` does the work.
+
+pub(super) mod asked;
+pub(super) mod continuous;
+pub(super) mod export;
+pub(super) mod import;
+pub(super) mod restore;
+mod source;
+pub(super) mod transfer;

@@ -1,0 +1,280 @@
+//! `RestoreTableFromBackup` and `RestoreTableToPointInTime`.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn, retry};
+
+use crate::api::constraints::{Fields, Violations, required};
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::tables::backups::asked;
+use crate::api::tables::backups::continuous::Recoverable;
+use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert, uuid};
+use crate::api::tables::describe::table_description;
+use crate::api::tables::request::{IndexRequest, KeyRequest, SseRequest, Units, check_billing};
+use crate::api::tables::rules::{self, Owner};
+use crate::model::{
+    Backup, BackupMoment, BackupState, Billing, Filling, IndexStatus, KeyElement, TableClass,
+    TableRecord, TableStatus, TableTaps, Throughput,
+};
+
+pub(in crate::api::tables) async fn from_backup(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let arn = fields.text("BackupArn")?;
+    let target = Target::read(context, fields)?;
+    let restored = retry(|| async {
+        let backup = asked::find(context, arn).await?;
+        let record = &backup.record;
+        if record.state != BackupState::Whole {
+            return Err(ApiError::dynamodb(
+                "BackupInUseException",
+                format!("Backup is being created: {arn}"),
+            )
+            .into());
+        }
+        let from = BackupMoment {
+            backup: backup.id.clone(),
+            table_name: record.table_name.clone(),
+            moment: record.created_at(),
+        };
+        let filling = Filling::Restore {
+            from,
+            to_point_in_time: false,
+            trouble: None,
+        };
+        target
+            .create(context, &record.table, &backup, filling)
+            .await
+    });
+    Ok(restored.await?)
+}
+
+pub(in crate::api::tables) async fn to_point_in_time(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    let source = fields
+        .table(context, "SourceTableName")?
+        .xor(fields.table(context, "SourceTableArn")?);
+    let (moment, latest) = (
+        fields.time("RestoreDateTime")?,
+        fields.boolean("UseLatestRestorableTime")?,
+    );
+    let target = Target::read(context, fields)?;
+    let source = source.ok_or_else(|| {
+        ApiError::invalid("Exactly one of SourceTableArn and SourceTableName must be specified")
+    })?;
+    if moment.is_some() == (latest == Some(true)) {
+        return Err(ApiError::invalid(
+            "Exactly one of RestoreDateTime and UseLatestRestorableTime must be specified",
+        ));
+    }
+    let restored = retry(|| async {
+        let source = Recoverable::find(context, source).await?;
+        let from = source.moment(moment, "InvalidRestoreTimeException")?;
+        let filling = Filling::Restore {
+            from,
+            to_point_in_time: true,
+            trouble: None,
+        };
+        target
+            .create(context, &source.table, &source.backup, filling)
+            .await
+    });
+    Ok(restored.await?)
+}
+
+/// The new table, and in what it differs from its source.
+struct Target<'j> {
+    name: &'j str,
+    billing: Option<&'j str>,
+    provisioned: Option<Units>,
+    on_demand: Option<Units>,
+    local: Option<Vec<IndexRequest<'j>>>,
+    global: Option<Vec<IndexRequest<'j>>>,
+    sse: Option<SseRequest<'j>>,
+}
+
+impl<'j> Target<'j> {
+    /// Reads the rest of the request.
+    fn read(context: &Context<'_>, fields: &Fields<'j>) -> Result<Target<'j>, ApiError> {
+        const LOCAL: &str = "LocalSecondaryIndexOverride";
+        const GLOBAL: &str = "GlobalSecondaryIndexOverride";
+        let target = Target {
+            name: required("TargetTableName", fields.table(context, "TargetTableName")?)?,
+            billing: fields.string("BillingModeOverride")?,
+            provisioned: Units::of(fields, "ProvisionedThroughputOverride", Units::PROVISIONED)?,
+            on_demand: Units::of(fields, "OnDemandThroughputOverride", Units::ON_DEMAND)?,
+            local: IndexRequest::read_list(fields, LOCAL, "LocalSecondaryIndex")?,
+            global: IndexRequest::read_list(fields, GLOBAL, "GlobalSecondaryIndex")?,
+            sse: SseRequest::read(fields, "SSESpecificationOverride")?,
+        };
+        fields.all_known()?;
+        let mut violations = Violations::new();
+        check_billing(target.billing, &mut violations);
+        Units::check_provisioned(target.provisioned, None, &mut violations);
+        for (name, list) in [(LOCAL, &target.local), (GLOBAL, &target.global)] {
+            IndexRequest::check_list(name, list.as_ref(), GLOBAL_KEYS_MAX, &mut violations);
+        }
+        SseRequest::check(target.sse.as_ref(), &mut violations);
+        violations.finish().map(|()| target)
+    }
+
+    async fn create(
+        &self,
+        context: &Context<'_>,
+        source: &TableRecord,
+        backup: &Stored<Backup>,
+        filling: Filling,
+    ) -> Result<Value, Attempt> {
+        let name = self.name;
+        let (code, why) = match context
+            .catalog()
+            .read::<TableRecord>(name)
+            .await?
+            .map(|there| there.record.filling)
+        {
+            None => {
+                let record = self.record(context, source, filling)?;
+                // See `backups::is_read`.
+                let record = insert(context, name, record, |_| {
+                    Txn::new().replace(backup, &backup.record)
+                })
+                .await?;
+                return Ok(
+                    json!({ "TableDescription": table_description(context, name, &record) }),
+                );
+            }
+            Some(Some(Filling::Restore { from, .. })) => {
+                let arn = context.backup_arn(&from.table_name, &from.backup);
+                (
+                    "TableInUseException",
+                    format!("Table: {name} is already being restored from backup: {arn}"),
+                )
+            }
+            Some(_) => (
+                "TableAlreadyExistsException",
+                format!("Table already exists: {name}"),
+            ),
+        };
+        Err(ApiError::dynamodb(code, why).into())
+    }
+
+    /// Keys, indexes, billing and encryption are the source's. AWS restores nothing else.
+    fn record(
+        &self,
+        context: &Context<'_>,
+        source: &TableRecord,
+        filling: Filling,
+    ) -> Result<TableRecord, ApiError> {
+        let billing = match self.billing {
+            Some("PAY_PER_REQUEST") => Billing::PayPerRequest,
+            Some(_) => Billing::Provisioned,
+            None => source.billing,
+        };
+        let throughput = |owner: Owner<'_>, had: &Throughput, provisioned, on_demand| match (
+            provisioned,
+            on_demand,
+        ) {
+            (None, None) if billing == source.billing => Ok(Throughput {
+                increased_at: None,
+                decreased_at: None,
+                ..had.clone()
+            }),
+            _ => rules::created(owner, billing, provisioned, on_demand, None),
+        };
+        let now = UnixMillis::now();
+        let mut record = TableRecord {
+            table_id: uuid(),
+            status: TableStatus::Creating,
+            created_at: now,
+            billing,
+            on_demand_since: (billing == Billing::PayPerRequest).then_some(now),
+            throughput: throughput(
+                Owner::Table,
+                &source.throughput,
+                self.provisioned,
+                self.on_demand,
+            )?,
+            class: TableClass::Standard,
+            class_changed_at: None,
+            deletion_protection: false,
+            tags: BTreeMap::new(),
+            ttl: None,
+            resource_policy: None,
+            resource_policy_revision: 0,
+            taps: TableTaps::default(),
+            filling: Some(filling),
+            ..source.clone()
+        };
+        if let Some(sse) = &self.sse {
+            record.sse_key_arn = rules::sse(context, sse)?;
+        }
+        record
+            .global_indexes
+            .retain(|index| index.status != IndexStatus::Deleting);
+        keep_named(&mut record.local_indexes, self.local.as_deref(), |index| {
+            (&index.name, &index.keys)
+        })?;
+        keep_named(
+            &mut record.global_indexes,
+            self.global.as_deref(),
+            |index| (&index.name, &index.keys),
+        )?;
+        for index in &mut record.global_indexes {
+            let asked = self
+                .global
+                .iter()
+                .flatten()
+                .find(|asked| asked.name == Some(&index.name));
+            let (provisioned, on_demand) =
+                asked.map_or((None, None), |asked| (asked.provisioned, asked.on_demand));
+            index.throughput = throughput(
+                Owner::Index(&index.name),
+                &index.throughput,
+                provisioned,
+                on_demand,
+            )?;
+            (index.status, index.backfilling) = (IndexStatus::Creating, false);
+        }
+        record.prune_attributes();
+        Ok(record)
+    }
+}
+
+/// A restore may leave indexes out, and cannot add any.
+fn keep_named<I>(
+    indexes: &mut Vec<I>,
+    asked: Option<&[IndexRequest<'_>]>,
+    parts: impl Fn(&I) -> (&String, &Vec<KeyElement>),
+) -> Result<(), ApiError> {
+    let Some(asked) = asked else {
+        return Ok(());
+    };
+    let is = |asked: &IndexRequest<'_>, index: &I| {
+        let (name, keys) = parts(index);
+        asked.name == Some(name)
+            && asked
+                .keys
+                .iter()
+                .flatten()
+                .map(KeyRequest::element)
+                .eq(keys.iter().cloned())
+    };
+    if let Some(unknown) = asked
+        .iter()
+        .find(|asked| !indexes.iter().any(|index| is(asked, index)))
+    {
+        let name = unknown.name.unwrap_or_default();
+        return Err(ApiError::invalid(format_args!(
+            "Index {name} does not match a secondary index of the source table"
+        )));
+    }
+    indexes.retain(|index| asked.iter().any(|asked| is(asked, index)));
+    Ok(())
+}

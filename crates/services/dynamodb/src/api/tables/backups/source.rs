@@ -1,0 +1,77 @@
+//! The table that is backed up, and how a backup of it begins.
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::backups::fix_moment;
+use crate::model::{Backup, BackupKind, BackupState, Chain, NodeHome, TableRecord, TableStatus};
+
+pub(super) fn no_table(name: &str) -> ApiError {
+    ApiError::dynamodb("TableNotFoundException", format!("Table not found: {name}"))
+}
+
+/// A table, unless it is being restored or imported.
+pub(super) async fn table(
+    context: &Context<'_>,
+    name: &str,
+) -> Result<Stored<TableRecord>, ApiError> {
+    let table = context.catalog().read::<TableRecord>(name).await?;
+    table
+        .filter(|table| table.record.filling.is_none())
+        .ok_or_else(|| no_table(name))
+}
+
+pub(super) async fn require_archive(context: &Context<'_>) -> Result<(), ApiError> {
+    if context
+        .catalog()
+        .list::<NodeHome>()
+        .await?
+        .iter()
+        .any(|node| node.record.has_archive)
+    {
+        return Ok(());
+    }
+    Err(ApiError::validation(
+        "This region has no archive: set `archive` in the configuration of its nodes",
+    ))
+}
+
+/// Begins a backup, and gives it its moment before the caller can write again.
+pub(super) async fn begin(
+    context: &Context<'_>,
+    table: &Stored<TableRecord>,
+    kind: BackupKind,
+) -> Result<Backup, Attempt> {
+    if matches!(
+        table.record.status,
+        TableStatus::Creating | TableStatus::Deleting
+    ) {
+        return Err(no_table(&table.id).into());
+    }
+    require_archive(context).await?;
+    let mut record = table.record.clone();
+    let backup = Backup {
+        table_name: table.id.clone(),
+        tap: record
+            .taps
+            .begin_backup(matches!(kind, BackupKind::Continuous(_)), UnixMillis::now()),
+        table: record,
+        kind,
+        state: BackupState::Open,
+        moment: None,
+        chain: Chain::default(),
+        trouble: None,
+    };
+    context
+        .catalog()
+        .commit(
+            Txn::new()
+                .replace(table, &backup.table)
+                .insert(&backup.id(), &backup),
+        )
+        .await?;
+    let fixed = fix_moment(context.catalog(), &context.region.calls, &backup).await;
+    Ok(fixed.map_err(ApiError::from)?)
+}

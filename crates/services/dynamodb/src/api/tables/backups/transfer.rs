@@ -1,0 +1,224 @@
+//! What exports and imports have alike: their buckets, their tokens, how they are found and listed.
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use quorate_archive::is_bucket_name;
+use quorate_base::UnixMillis;
+
+use crate::api::constraints::{Fields, below_table};
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::items::fingerprint::request_token;
+use crate::api::shown::{page, present, seconds};
+use crate::api::tables::backups::{export, import};
+use crate::model::{BucketPlace, TableRecord, Transfer, Way};
+
+const PAGE_MAX: usize = 25;
+const TOKEN_LIFE_MS: u64 = 8 * 3_600_000;
+/// Of a prefix, a token and their likes.
+pub(super) const TEXT_CHARS_MAX: usize = 1_024;
+
+/// AWS's words for one of the two ways.
+pub(in crate::api::tables) struct Words {
+    name: &'static str,
+    list: &'static str,
+    limit: &'static str,
+    not_found: &'static str,
+    conflict: &'static str,
+}
+
+pub(in crate::api::tables) const EXPORTS: Words = Words {
+    name: "Export",
+    list: "ExportSummaries",
+    limit: "MaxResults",
+    not_found: "ExportNotFoundException",
+    conflict: "ExportConflictException",
+};
+pub(in crate::api::tables) const IMPORTS: Words = Words {
+    name: "Import",
+    list: "ImportSummaryList",
+    limit: "PageSize",
+    not_found: "ImportNotFoundException",
+    conflict: "ImportConflictException",
+};
+
+impl Words {
+    fn are_of(&self, transfer: &Transfer) -> bool {
+        self.name.eq_ignore_ascii_case(transfer.word())
+    }
+
+    /// `DescribeExport` or `DescribeImport`.
+    pub(in crate::api::tables) async fn describe(
+        &self,
+        context: &Context<'_>,
+        fields: &Fields<'_>,
+    ) -> Result<Value, ApiError> {
+        let arn = fields.text(&format!("{}Arn", self.name))?;
+        fields.all_known()?;
+        let id = below_table(context, arn, &self.name.to_lowercase());
+        let (_, id) =
+            id.ok_or_else(|| ApiError::validation(format!("Invalid {} ARN", self.name)))?;
+        let found = context
+            .catalog()
+            .read::<Transfer>(id)
+            .await?
+            .filter(|found| found.record.arn(id) == arn);
+        let found = found.ok_or_else(|| {
+            ApiError::dynamodb(self.not_found, format!("{} not found: {arn}", self.name))
+        })?;
+        Ok(answer(context, id, &found.record))
+    }
+
+    /// `ListExports` or `ListImports`.
+    pub(in crate::api::tables) async fn list(
+        &self,
+        context: &Context<'_>,
+        fields: &Fields<'_>,
+    ) -> Result<Value, ApiError> {
+        let table = fields
+            .table(context, "TableArn")?
+            .map(|name| context.table_arn(name));
+        let (limit, after) = (
+            fields.count(self.limit, PAGE_MAX)?,
+            fields.string("NextToken")?,
+        );
+        fields.all_known()?;
+        let mut all = context.catalog().list::<Transfer>().await?;
+        all.retain(|one| {
+            self.are_of(&one.record)
+                && table
+                    .as_ref()
+                    .is_none_or(|arn| *arn == one.record.table_arn)
+        });
+        // SDKs refuse to send a token of an import that has fewer than 112 digits.
+        let all = all.iter().map(|one| {
+            (
+                format!("{:0<112}", hex::encode(&one.id)),
+                shown(context, &one.id, &one.record),
+            )
+        });
+        let (list, last) = page(all, after, limit);
+        Ok(present(json!({ self.list: list, "NextToken": last })))
+    }
+}
+
+/// What both kinds of request say.
+pub(super) struct Asked {
+    token: Option<(String, String)>,
+    place: BucketPlace,
+}
+
+impl Asked {
+    /// `place` has the members about the bucket, with the prefix under the name `prefix`.
+    pub(super) fn read(
+        body: &Bytes,
+        fields: &Fields<'_>,
+        place: &Fields<'_>,
+        prefix: &str,
+    ) -> Result<Asked, ApiError> {
+        let bucket = place.text("S3Bucket")?.to_owned();
+        if !is_bucket_name(&bucket) {
+            return Err(ApiError::invalid(
+                "S3Bucket must be the name of a bucket, without s3:// and without a path",
+            ));
+        }
+        let token = fields
+            .bounded("ClientToken", TEXT_CHARS_MAX)?
+            .map(|token| request_token(&token, body));
+        Ok(Asked {
+            token: token.map(|token| (token.token, token.content)),
+            place: BucketPlace {
+                bucket,
+                owner: place.bounded("S3BucketOwner", TEXT_CHARS_MAX)?,
+                prefix: place.bounded(prefix, TEXT_CHARS_MAX)?,
+            },
+        })
+    }
+
+    /// The answer to an earlier request with the same token.
+    pub(super) async fn repeated(
+        &self,
+        context: &Context<'_>,
+        words: &Words,
+    ) -> Result<Option<Value>, ApiError> {
+        let earlier = context
+            .catalog()
+            .list::<Transfer>()
+            .await?
+            .into_iter()
+            .find(|other| {
+                let tokens = self.token.as_ref().zip(other.record.token.as_ref());
+                let is_fresh =
+                    UnixMillis::now().millis_since(other.record.began_at) < TOKEN_LIFE_MS;
+                is_fresh
+                    && words.are_of(&other.record)
+                    && tokens.is_some_and(|(own, other)| own.0 == other.0)
+            });
+        if earlier
+            .as_ref()
+            .is_some_and(|earlier| earlier.record.token != self.token)
+        {
+            return Err(ApiError::dynamodb(
+                words.conflict,
+                "The ClientToken was used with other parameters",
+            ));
+        }
+        Ok(earlier.map(|earlier| answer(context, &earlier.id, &earlier.record)))
+    }
+
+    pub(super) fn transfer(&self, table_arn: String, table: &TableRecord, way: Way) -> Transfer {
+        Transfer {
+            table_arn,
+            table_id: table.table_id.clone(),
+            token: self.token.clone(),
+            place: self.place.clone(),
+            began_at: UnixMillis::now(),
+            ended: None,
+            way,
+        }
+    }
+}
+
+pub(super) fn new_id() -> String {
+    format!("{:014}-{:08x}", UnixMillis::now().0, rand::random::<u32>())
+}
+
+pub(super) fn answer(context: &Context<'_>, id: &str, transfer: &Transfer) -> Value {
+    let member = if EXPORTS.are_of(transfer) {
+        "ExportDescription"
+    } else {
+        "ImportTableDescription"
+    };
+    json!({ member: shown(context, id, transfer) })
+}
+
+fn shown(context: &Context<'_>, id: &str, transfer: &Transfer) -> Value {
+    let (ended_at, tally) = transfer
+        .ended
+        .as_ref()
+        .map(|(at, tally)| (*at, tally))
+        .unzip();
+    let (name, mut shown) = match &transfer.way {
+        Way::Export(way) => (EXPORTS.name, export::shown(id, transfer, way, tally)),
+        Way::Import(way) => (
+            IMPORTS.name,
+            import::shown(context, &transfer.place, way, tally),
+        ),
+    };
+    let (code, message) = tally.and_then(|tally| tally.failure.clone()).unzip();
+    shown[format!("{name}Arn")] = json!(transfer.arn(id));
+    shown[format!("{name}Status")] = json!(match (ended_at, &code) {
+        (None, _) => "IN_PROGRESS",
+        (_, None) => "COMPLETED",
+        _ => "FAILED",
+    });
+    shown["TableArn"] = json!(transfer.table_arn);
+    shown["TableId"] = json!(transfer.table_id);
+    shown["ClientToken"] = json!(transfer.token.as_ref().map(|(token, _)| token));
+    shown["StartTime"] = seconds(transfer.began_at);
+    shown["EndTime"] = json!(ended_at.map(seconds));
+    shown["FailureCode"] = json!(code);
+    shown["FailureMessage"] = json!(message);
+    present(shown)
+}

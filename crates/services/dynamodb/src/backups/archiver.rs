@@ -1,0 +1,360 @@
+//! The next step of a backup: a base, a file of its log, the removal of what is too old.
+//!
+//! Invariants
+//! - Partitions release changes only after the catalog says that the archive has them.
+//! - A base counts only together with the log up to its end.
+//! - An object is removed only after the catalog has ceased to count on it.
+
+use std::ops::Range;
+
+use quorate_archive::ArchiveError;
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+use quorate_dynamo_store::{Change, Extent, PartitionId, Sequence};
+
+use crate::backups::error::JobError;
+use crate::backups::file::{FileReader, FileWriter};
+use crate::backups::records::{close, fix_moment, is_read};
+use crate::backups::site::Site;
+use crate::messages::{Answer, ChangeOp, Op};
+use crate::model::{
+    Backup, BackupKind, BackupState, Base, Chain, LogEnd, PartitionNumber, TableRecord, TableStatus,
+};
+use crate::routing::{Destination, RouteError};
+
+/// Items in one file of a base: what a node's disk must have room for.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+
+/// Takes the next step, and notes in the record why it failed.
+pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
+    let Some(stored) = site.catalog.read::<Backup>(id).await? else {
+        return Ok(());
+    };
+    let mut archiver = Archiver { site, stored };
+    let done = match archiver.backup().state {
+        BackupState::Open => archiver.go_on().await,
+        BackupState::Whole => archiver.expire().await,
+        BackupState::Deleting => archiver.remove().await,
+    };
+    if let Err(error) = &done {
+        let why = error.to_string();
+        let note = |backup: &mut Backup| backup.trouble.replace(why.clone()).as_ref() != Some(&why);
+        site.catalog.update(id, note).await?;
+    }
+    done
+}
+
+struct Archiver<'a> {
+    site: &'a Site,
+    stored: Stored<Backup>,
+}
+
+impl Archiver<'_> {
+    fn backup(&self) -> &Backup {
+        &self.stored.record
+    }
+
+    async fn go_on(&mut self) -> Result<(), JobError> {
+        self.settle_moment().await?;
+        let base = if self.needs_base() {
+            Some(self.copy_items().await?)
+        } else {
+            None
+        };
+        let mut chain = self.backup().chain.clone();
+        let extents = self.extend_log(&mut chain).await?;
+        chain.bases.extend(base.map(|base| Base {
+            log: base.log.start..chain.log.end,
+            ..base
+        }));
+        self.note(&chain).await?;
+        let (tap, moment) = (self.backup().tap, self.backup().moment);
+        for extent in extents
+            .iter()
+            .filter(|extent| extent.log.kept(tap) != Some(extent.log.next))
+        {
+            self.ask(extent.partition, ChangeOp::Release(tap, extent.log.next))
+                .await?;
+        }
+        if matches!(self.backup().kind, BackupKind::Continuous(_)) {
+            self.forget_old().await?;
+        } else if moment.is_some_and(|moment| chain.reaches(moment)) {
+            close(&self.site.catalog, &self.stored, BackupState::Whole).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes a continuous backup that of a deleted table when that is due, and sees that the backup has its moment.
+    async fn settle_moment(&mut self) -> Result<(), JobError> {
+        let catalog = &self.site.catalog;
+        let table = catalog
+            .view()
+            .read::<TableRecord>(&self.backup().table_name)?;
+        let table = table.ok_or(JobError::Overtaken)?.record;
+        if table.status == TableStatus::Deleting
+            && matches!(self.backup().kind, BackupKind::Continuous(_))
+        {
+            let last = Backup {
+                kind: BackupKind::OfDeleted,
+                moment: None,
+                table,
+                ..self.backup().clone()
+            };
+            self.replace(last).await?;
+        }
+        if self.backup().moment.is_none() {
+            fix_moment(catalog, &self.site.calls, self.backup()).await?;
+        }
+        Ok(())
+    }
+
+    fn needs_base(&self) -> bool {
+        let backup = self.backup();
+        backup.chain.bases.last().is_none_or(|last| {
+            let age_ms = UnixMillis::now().millis_since(last.from.max(backup.created_at()));
+            matches!(backup.kind, BackupKind::Continuous(_))
+                && backup.chain.log.end > last.log.end
+                && u128::from(age_ms) >= self.site.base_every.as_millis()
+        })
+    }
+
+    async fn copy_items(&mut self) -> Result<Base, JobError> {
+        let mut chain = self.backup().chain.clone();
+        chain.attempts += 1;
+        self.note(&chain).await?;
+        self.remove_bases(chain.attempts).await?;
+        let (site, backup) = (self.site, self.backup());
+        let extents = site
+            .calls
+            .extents(&backup.table_name, &backup.table, None)
+            .await?;
+        let latest = extents.iter().map(|extent| extent.log.clock_ms).max();
+        let from = UnixMillis(latest.filter(|_| chain.log.end > 0).unwrap_or(0));
+        let mut base = Base {
+            attempt: chain.attempts,
+            files: 0,
+            items: 0,
+            bytes: 0,
+            from,
+            log: chain.log.end..chain.log.end,
+        };
+        let mut next = Some(0_u64.to_be_bytes().to_vec());
+        while next.is_some() {
+            let (mut file, full_at) = (
+                FileWriter::begin(site, &LogEnd::default())?,
+                base.bytes + FILE_BYTES_MAX,
+            );
+            while let Some(row) = next.take_if(|_| base.bytes < full_at) {
+                let position = row
+                    .first_chunk()
+                    .map_or(0, |first| u64::from_be_bytes(*first));
+                let to = Destination::within(&backup.table_name, &backup.table, position);
+                let Answer::Copied(items, row) = site
+                    .calls
+                    .repeat(&to, Op::Changes(ChangeOp::Copy(row)))
+                    .await?
+                else {
+                    return Err(RouteError::unexpected().into());
+                };
+                base.items += items.len() as u64;
+                base.bytes += items.iter().map(Change::bytes).sum::<usize>() as u64;
+                file.add(&items)?;
+                next = row;
+            }
+            file.store(site, &backup.base_file(base.attempt, base.files)?)
+                .await?;
+            base.files += 1;
+        }
+        Ok(base)
+    }
+
+    /// Archives all changes up to now, and tells how far each partition was.
+    async fn extend_log(&self, chain: &mut Chain) -> Result<Vec<Extent>, JobError> {
+        let (site, backup) = (self.site, self.backup());
+        loop {
+            let extents = site
+                .calls
+                .extents(&backup.table_name, &backup.table, Some(0))
+                .await?;
+            let settled_ms = extents
+                .iter()
+                .map(|extent| extent.settled_ms)
+                .min()
+                .unwrap_or(0);
+            let end = LogEnd {
+                places: extents
+                    .iter()
+                    .map(|extent| (extent.partition, extent.log.next))
+                    .collect(),
+                settled_ms: settled_ms.max(chain.end.settled_ms),
+            };
+            if end.places != chain.end.places {
+                let mut file = FileWriter::begin(site, &end)?;
+                for extent in &extents {
+                    let known = chain
+                        .end
+                        .places
+                        .iter()
+                        .find(|(id, _)| *id == extent.partition);
+                    let from = known.map(|(_, at)| *at).or(extent.log.kept(backup.tap));
+                    self.copy_changes(
+                        extent.partition,
+                        from.ok_or(JobError::Overtaken)?..extent.log.next,
+                        &mut file,
+                    )
+                    .await?;
+                }
+                let name = backup.log_file(chain.log.end)?;
+                chain.log.end += 1;
+                match file.store(site, &name).await {
+                    // An attempt that died before it told the catalog had begun at the same places: its file is as good.
+                    Err(JobError::Archive(ArchiveError::AlreadyThere { .. })) => {
+                        chain.end = FileReader::fetch(site, &name).await?.end;
+                        continue;
+                    }
+                    stored => stored?,
+                }
+            }
+            chain.end = end;
+            return Ok(extents);
+        }
+    }
+
+    async fn copy_changes(
+        &self,
+        of: PartitionId,
+        mut range: Range<Sequence>,
+        file: &mut FileWriter,
+    ) -> Result<(), JobError> {
+        while !range.is_empty() {
+            let Answer::Changes(Some(page)) = self.ask(of, ChangeOp::Page(range.clone())).await?
+            else {
+                return Err(JobError::Overtaken);
+            };
+            file.add(
+                &page
+                    .changes
+                    .into_iter()
+                    .map(|(_, change)| change)
+                    .collect::<Vec<_>>(),
+            )?;
+            range.start = page.next;
+        }
+        Ok(())
+    }
+
+    async fn ask(&self, partition: PartitionId, op: ChangeOp) -> Result<Answer, RouteError> {
+        let to = Destination::Partition(PartitionNumber(partition.0));
+        self.site.calls.repeat(&to, Op::Changes(op)).await
+    }
+
+    /// Writes the chain down, unless another job has changed it. Requests may have changed the rest of the record.
+    async fn note(&mut self, chain: &Chain) -> Result<(), JobError> {
+        let before = self.backup().chain.clone();
+        let read = self.site.catalog.read::<Backup>(&self.stored.id).await?;
+        let read = read
+            .filter(|read| read.record.chain == before && read.record.state == BackupState::Open);
+        self.stored = read.ok_or(JobError::Overtaken)?;
+        let trouble = self
+            .backup()
+            .trouble
+            .clone()
+            .filter(|_| chain.end == before.end);
+        self.replace(Backup {
+            chain: chain.clone(),
+            trouble,
+            ..self.backup().clone()
+        })
+        .await
+    }
+
+    async fn replace(&mut self, record: Backup) -> Result<(), JobError> {
+        self.stored.revision = self
+            .site
+            .catalog
+            .commit(Txn::new().replace(&self.stored, &record))
+            .await?;
+        self.stored.record = record;
+        Ok(())
+    }
+
+    async fn forget_old(&mut self) -> Result<(), JobError> {
+        let (earliest, _) = self.backup().window(UnixMillis::now());
+        let mut chain = self.backup().chain.since(earliest);
+        let old = chain.log.start..chain.bases.first().map_or(0, |base| base.log.start);
+        if old.is_empty() || self.is_read()? {
+            return Ok(());
+        }
+        self.replace(Backup {
+            chain: chain.clone(),
+            ..self.backup().clone()
+        })
+        .await?;
+        self.remove_bases(chain.attempts).await?;
+        chain.log.start = old.end;
+        self.remove_log(old).await?;
+        self.note(&chain).await
+    }
+
+    /// Removes what attempts before this one have stored, unless it counts.
+    async fn remove_bases(&self, before: u64) -> Result<(), JobError> {
+        let (archive, backup) = (self.site.archive()?, self.backup());
+        for name in archive.list(Some(&backup.object("base")?)).await? {
+            let attempt = name
+                .as_str()
+                .rsplit('/')
+                .nth(1)
+                .and_then(|text| text.parse().ok());
+            if attempt.is_some_and(|at: u64| {
+                at < before && backup.chain.bases.iter().all(|base| base.attempt != at)
+            }) {
+                archive.remove(&name).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// By their numbers: 35 days have more files than the archive lists at once.
+    async fn remove_log(&self, files: Range<u64>) -> Result<(), JobError> {
+        for number in files {
+            self.site
+                .archive()?
+                .remove(&self.backup().log_file(number)?)
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn is_read(&self) -> Result<bool, JobError> {
+        Ok(is_read(self.site.catalog.view(), &self.stored.id)?)
+    }
+
+    async fn expire(&self) -> Result<(), JobError> {
+        if self
+            .backup()
+            .expires_at()
+            .is_some_and(|at| at <= UnixMillis::now())
+        {
+            close(&self.site.catalog, &self.stored, BackupState::Deleting).await?;
+        }
+        Ok(())
+    }
+
+    async fn remove(&self) -> Result<(), JobError> {
+        if self.is_read()? {
+            return Ok(());
+        }
+        self.remove_log(self.backup().chain.log.clone()).await?;
+        for folder in ["base", "log"] {
+            self.site
+                .archive()?
+                .remove_below(&self.backup().object(folder)?)
+                .await?;
+        }
+        self.site
+            .catalog
+            .commit(Txn::new().remove(&self.stored))
+            .await?;
+        Ok(())
+    }
+}

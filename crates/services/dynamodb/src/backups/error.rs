@@ -1,0 +1,42 @@
+//! Why a job did not come to its end.
+
+use quorate_archive::ArchiveError;
+use quorate_control::CatalogError;
+use quorate_dynamo_store::StoreError;
+
+use crate::routing::RouteError;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum JobError {
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+    #[error(transparent)]
+    Route(#[from] RouteError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("a file of the backup cannot be written or read: {0}")]
+    Io(#[from] std::io::Error),
+    #[error("the node that leads the catalog has no archive")]
+    NoArchive,
+    #[error("the backup does not have that moment")]
+    NotCovered,
+    #[error("the table does not take an item of the backup: {0}")]
+    Refused(String),
+    #[error("somebody else has changed the backup")]
+    Overtaken,
+}
+
+impl JobError {
+    /// Whether another attempt may go through without anybody's help.
+    pub(super) fn passes(&self) -> bool {
+        matches!(
+            self,
+            JobError::Catalog(_)
+                | JobError::Route(_)
+                | JobError::Overtaken
+                | JobError::Archive(ArchiveError::Unreachable { .. })
+        )
+    }
+}

@@ -1,0 +1,94 @@
+//! A file of a backup: changes, or items as the changes that make them.
+//!
+//! ```text
+//!   zstd of   "quorate-table-changes 1\n"   frame (where the log ends with this file)   frames (changes)
+//!   frame:    length (u32, little end first)   postcard
+//! ```
+//!
+//! The archive's checksum covers all of a file.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read, Write};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tempfile::NamedTempFile;
+
+use quorate_archive::ObjectName;
+use quorate_dynamo_store::Change;
+
+use crate::backups::error::JobError;
+use crate::backups::site::Site;
+use crate::model::LogEnd;
+
+const MAGIC: &[u8] = b"quorate-table-changes 1\n";
+const ZSTD_LEVEL: i32 = 1;
+
+pub(super) struct FileWriter(zstd::Encoder<'static, NamedTempFile>);
+
+impl FileWriter {
+    pub(super) fn begin(site: &Site, end: &LogEnd) -> io::Result<FileWriter> {
+        let file = NamedTempFile::new_in(&site.scratch)?;
+        let mut writer = FileWriter(zstd::Encoder::new(file, ZSTD_LEVEL)?);
+        writer.0.write_all(MAGIC)?;
+        writer.frame(end)?;
+        Ok(writer)
+    }
+
+    pub(super) fn add(&mut self, changes: &[Change]) -> io::Result<()> {
+        self.frame(&changes)
+    }
+
+    fn frame(&mut self, value: &impl Serialize) -> io::Result<()> {
+        let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
+        let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
+        self.0.write_all(&length.to_le_bytes())?;
+        self.0.write_all(&bytes)
+    }
+
+    pub(super) async fn store(self, site: &Site, name: &ObjectName) -> Result<(), JobError> {
+        let file = self.0.finish()?;
+        site.archive()?.store_file(name, file.path()).await?;
+        Ok(())
+    }
+}
+
+pub(super) struct FileReader {
+    pub(super) end: LogEnd,
+    from: BufReader<zstd::Decoder<'static, BufReader<File>>>,
+}
+
+impl FileReader {
+    pub(super) async fn fetch(site: &Site, name: &ObjectName) -> Result<FileReader, JobError> {
+        let path = NamedTempFile::new_in(&site.scratch)?.into_temp_path();
+        site.archive()?.fetch_file(name, &path, None).await?;
+        let mut from = BufReader::new(zstd::Decoder::new(File::open(&path)?)?);
+        let mut magic = [0; MAGIC.len()];
+        from.read_exact(&mut magic)?;
+        if magic != MAGIC {
+            return Err(io::Error::other(format!("{name} is of an unknown version")).into());
+        }
+        Ok(FileReader {
+            end: frame(&mut from)?,
+            from,
+        })
+    }
+
+    /// The next changes; none at the end.
+    pub(super) async fn next(&mut self) -> io::Result<Option<Vec<Change>>> {
+        // A job can be ended only where it waits.
+        tokio::task::yield_now().await;
+        if self.from.fill_buf()?.is_empty() {
+            return Ok(None);
+        }
+        frame(&mut self.from).map(Some)
+    }
+}
+
+fn frame<T: DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
+    let (mut length, mut bytes) = ([0; 4], Vec::new());
+    from.read_exact(&mut length)?;
+    from.take(u32::from_le_bytes(length).into())
+        .read_to_end(&mut bytes)?;
+    postcard::from_bytes(&bytes).map_err(io::Error::other)
+}

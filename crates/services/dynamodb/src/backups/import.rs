@@ -1,0 +1,113 @@
+//! Fills a new table from the files of a bucket. What is no item is counted, named in a log, and skipped.
+
+use serde_json::json;
+
+use quorate_archive::Bucket;
+use quorate_dynamo_files::read_items;
+use quorate_dynamo_lang::item_bytes;
+use quorate_dynamo_store::WriteOp;
+
+use crate::backups::error::JobError;
+use crate::backups::loader::Loader;
+use crate::backups::site::Site;
+use crate::model::{Import, Tally, Transfer};
+
+/// Where the logs of imports lie in their bucket. They are never imported.
+const LOGS: &str = "AWSDynamoDB/import-logs/";
+/// Errors beyond these are only counted, as at AWS.
+const LOGGED_MAX: u64 = 10_000;
+const MESSAGE_CHARS_MAX: usize = 500;
+
+pub(super) async fn import(
+    site: &Site,
+    id: &str,
+    transfer: &Transfer,
+    import: &Import,
+) -> Result<Tally, JobError> {
+    let place = &transfer.place;
+    let bucket = site.archive()?.bucket(&place.bucket)?;
+    let prefix = place.prefix.as_deref().unwrap_or_default();
+    let mut keys = bucket.list(prefix).await?;
+    keys.retain(|key| !key.starts_with(LOGS));
+    let mut log = ImportLog::default();
+    if keys.is_empty() {
+        let why = format!(
+            "No object of the bucket {} has a key that begins with '{prefix}'",
+            place.bucket
+        );
+        return Ok(Tally {
+            failure: Some((String::from("S3NoSuchKey"), why)),
+            ..log.tally
+        });
+    }
+    let typed: Vec<_> = import
+        .table
+        .attributes
+        .iter()
+        .map(|key| (key.name.clone(), key.scalar))
+        .collect();
+    let mut loader = Loader::new(site, &import.table_name, &import.table);
+    for key in &keys {
+        let file = bucket.fetch(key, &site.scratch).await?;
+        for (line, item) in read_items(file, import.compression, &import.format, &typed)? {
+            match item {
+                Ok(item) => {
+                    log.tally.bytes += item_bytes(&item) as u64;
+                    loader
+                        .add(
+                            (key.as_str(), line),
+                            WriteOp::Put {
+                                item,
+                                condition: None,
+                            },
+                        )
+                        .await?;
+                }
+                Err(why) => {
+                    loader.refused.push(((key, line), why));
+                    // A job can be ended only where it waits.
+                    tokio::task::yield_now().await;
+                }
+            }
+            log.note(&mut loader.refused);
+        }
+    }
+    loader.finish().await?;
+    log.note(&mut loader.refused);
+    log.tally.items = loader.loaded;
+    Ok(log.store(&bucket, &format!("{LOGS}{id}.json")).await)
+}
+
+#[derive(Default)]
+struct ImportLog {
+    lines: String,
+    tally: Tally,
+}
+
+impl ImportLog {
+    fn note(&mut self, refused: &mut Vec<((&str, u64), String)>) {
+        for ((key, line), why) in refused.drain(..) {
+            self.tally.skipped += 1;
+            if self.tally.skipped <= LOGGED_MAX {
+                let why: String = why.chars().take(MESSAGE_CHARS_MAX).collect();
+                self.lines += &format!("{}\n", json!({ "key": key, "line": line, "error": why }));
+            }
+        }
+    }
+
+    async fn store(mut self, bucket: &Bucket, key: &str) -> Tally {
+        let Some(first) = self.lines.lines().next().map(str::to_owned) else {
+            return self.tally;
+        };
+        // A bucket that can only be read must not cost the table.
+        let log = match bucket.put(key, self.lines.into()).await {
+            Ok(()) => format!("Please check {key} in the bucket for more details."),
+            Err(error) => format!("Their log was not written: {error}."),
+        };
+        let why = format!(
+            "Some of the items failed validation checks and were not imported. {log} One of them: {first}"
+        );
+        self.tally.failure = Some((String::from("ItemValidationError"), why));
+        self.tally
+    }
+}

@@ -1,0 +1,21 @@
+//! Backups of tables, restores, exports and imports (`docs/design/dynamodb-backups.md`).
+//!
+//! The node whose voter leads the catalog does them. Each job can be begun anew at any step, also beside one that still runs on
+//! an earlier leader. Must not know what a request looked like.
+
+mod archiver;
+mod error;
+mod export;
+mod file;
+mod import;
+mod loader;
+mod reader;
+mod records;
+mod restore;
+mod run;
+mod site;
+mod transfer;
+
+pub(crate) use records::{close, fix_moment, is_read};
+pub use run::run_backups;
+pub use site::Site;

@@ -1,0 +1,130 @@
+//! What a backup says of one moment, or of the time between two.
+
+use tempfile::TempDir;
+
+use quorate_base::UnixMillis;
+use quorate_dynamo_store::{Change, NetChanges};
+
+use crate::backups::error::JobError;
+use crate::backups::file::FileReader;
+use crate::backups::site::Site;
+use crate::model::{Backup, BackupMoment, BackupState, Base};
+
+pub(super) struct BackupReader<'a> {
+    site: &'a Site,
+    pub(super) backup: Backup,
+    moment: UnixMillis,
+    changed: NetChanges,
+    _folder: TempDir,
+}
+
+impl<'a> BackupReader<'a> {
+    /// Waits until the archive has the moment.
+    pub(super) async fn open(
+        site: &'a Site,
+        of: &BackupMoment,
+    ) -> Result<BackupReader<'a>, JobError> {
+        let mut bell = site.catalog.view().subscribe();
+        let backup = loop {
+            let backup = site.catalog.view().read::<Backup>(&of.backup)?;
+            match backup.map(|stored| stored.record) {
+                Some(backup) if backup.chain.reaches(of.moment) => break backup,
+                Some(backup) if backup.state == BackupState::Open => {
+                    bell.changed().await.map_err(|_| JobError::Overtaken)?
+                }
+                _ => return Err(JobError::NotCovered),
+            }
+        };
+        let folder = TempDir::new_in(&site.scratch)?;
+        Ok(BackupReader {
+            site,
+            backup,
+            moment: of.moment,
+            changed: NetChanges::open(folder.path())?,
+            _folder: folder,
+        })
+    }
+
+    /// Hands over each item of the moment once, as a change that makes it.
+    ///
+    /// The base was copied while items changed, so the log decides about every item that it names: by the item's last change up
+    /// to the moment, else by what its first later change found.
+    pub(super) async fn items(
+        &self,
+        mut each: impl AsyncFnMut(Change) -> Result<(), JobError>,
+    ) -> Result<(), JobError> {
+        let base = self.read_log(self.moment, |mut change| {
+            let old = change.old.take();
+            if change.stamp_ms > self.moment.0 {
+                if self.changed.has(&change)? {
+                    return Ok(());
+                }
+                change.new = old;
+            }
+            Ok(self.changed.add(change)?)
+        });
+        let base = base.await?;
+        for number in 0..base.files {
+            let mut file =
+                FileReader::fetch(self.site, &self.backup.base_file(base.attempt, number)?).await?;
+            while let Some(items) = file.next().await? {
+                for item in items {
+                    if !self.changed.has(&item)? {
+                        each(item).await?;
+                    }
+                }
+            }
+        }
+        self.hand_over(each).await
+    }
+
+    /// Hands over one change for each item that changed from `from` on and before the moment.
+    pub(super) async fn changes(
+        &self,
+        from: UnixMillis,
+        each: impl AsyncFnMut(Change) -> Result<(), JobError>,
+    ) -> Result<(), JobError> {
+        let keep = |change: Change| {
+            if (from.0..self.moment.0).contains(&change.stamp_ms) {
+                self.changed.add(change)?;
+            }
+            Ok(())
+        };
+        self.read_log(UnixMillis(from.0.saturating_sub(1)), keep)
+            .await?;
+        self.hand_over(each).await
+    }
+
+    /// Reads the log from the base for `from` on, up to the end of that base and past the moment. Returns the base.
+    async fn read_log(
+        &self,
+        from: UnixMillis,
+        each: impl Fn(Change) -> Result<(), JobError>,
+    ) -> Result<&Base, JobError> {
+        let chain = &self.backup.chain;
+        let base = chain.base_for(from).ok_or(JobError::NotCovered)?;
+        for number in base.log.start..chain.log.end {
+            let mut file = FileReader::fetch(self.site, &self.backup.log_file(number)?).await?;
+            while let Some(changes) = file.next().await? {
+                changes.into_iter().try_for_each(&each)?;
+            }
+            if number + 1 >= base.log.end && file.end.settled_ms > self.moment.0 {
+                break;
+            }
+        }
+        Ok(base)
+    }
+
+    async fn hand_over(
+        &self,
+        mut each: impl AsyncFnMut(Change) -> Result<(), JobError>,
+    ) -> Result<(), JobError> {
+        for change in self.changed.all() {
+            let change = change?;
+            if change.old.is_some() || change.new.is_some() {
+                each(change).await?;
+            }
+        }
+        Ok(())
+    }
+}

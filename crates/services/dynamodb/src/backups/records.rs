@@ -1,0 +1,52 @@
+//! Changes of a backup's record that both requests and jobs make.
+
+use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
+
+use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, Way};
+use crate::routing::{PartitionCalls, RouteError};
+
+/// Gives a backup its moment, unless it has one by then.
+pub(crate) async fn fix_moment(
+    catalog: &Catalog,
+    calls: &PartitionCalls,
+    backup: &Backup,
+) -> Result<Backup, RouteError> {
+    let moment = calls.fix_moment(&backup.table_name, &backup.table).await?;
+    let set = |now: &mut Backup| {
+        let is_open = now.moment.is_none() && now.kind == backup.kind;
+        now.moment = Some(moment);
+        is_open
+    };
+    Ok(catalog.update(&backup.id(), set).await?.record)
+}
+
+/// Brings a backup to a state in which it does not tap its table.
+pub(crate) async fn close(
+    catalog: &Catalog,
+    backup: &Stored<Backup>,
+    state: BackupState,
+) -> Result<(), CatalogError> {
+    let closed = Backup {
+        state,
+        ..backup.record.clone()
+    };
+    let mut txn = Txn::new().replace(backup, &closed);
+    let table = catalog.read::<TableRecord>(&closed.table_name).await?;
+    if let Some(table) = table.filter(|table| table.record.number == closed.table.number) {
+        let mut record = table.record.clone();
+        record.taps.end_backup(closed.tap);
+        txn = txn.replace(&table, &record);
+    }
+    catalog.commit(txn).await.map(drop)
+}
+
+/// Whether a restore or an export reads a backup. Who begins one writes the backup's record again, so the answer holds for as
+/// long as a record that was read before the call is unchanged.
+pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
+    let restores = |table: &Stored<TableRecord>| matches!(&table.record.filling, Some(Filling::Restore { from, .. }) if from.backup == id);
+    let exports = |Stored { record, .. }: &Stored<Transfer>| {
+        record.ended.is_none()
+            && matches!(&record.way, Way::Export(export) if export.of.backup == id)
+    };
+    Ok(view.list()?.iter().any(restores) || view.list()?.iter().any(exports))
+}

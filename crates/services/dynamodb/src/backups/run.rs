@@ -1,0 +1,165 @@
+//! Starts the jobs that are due, while this node's voter leads the catalog.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::mem::discriminant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Mirror, Replica, View};
+
+use crate::backups::error::JobError;
+use crate::backups::site::Site;
+use crate::backups::{archiver, restore, transfer};
+use crate::model::{Backup, BackupKind, BackupState, Filling, TableRecord, TableStatus, Transfer};
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The time between two steps of a job: so old a change gets at most before it goes to the archive.
+const STEP_EVERY: Duration = Duration::from_secs(5);
+/// Jobs of one kind that run at once. Restores wait for backups, so the kinds do not share one bound.
+const RUNNING_MAX: usize = 4;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Job {
+    /// A continuous backup that has its first base.
+    Log(String),
+    /// Any other step of a backup that taps its table.
+    Backup(String),
+    Removal(String),
+    Restore(String),
+    Transfer(String),
+}
+
+/// One step of a job. It ends when this is dropped.
+struct Step {
+    began: Instant,
+    task: JoinHandle<()>,
+    _stop: DropGuard,
+}
+
+impl Job {
+    /// Jobs pack and unpack files, so each has a thread of its own: the node's threads have leases to keep.
+    fn begin(self, site: Arc<Site>) -> Step {
+        let stop = CancellationToken::new();
+        let guard = stop.clone().drop_guard();
+        let task = tokio::task::spawn_blocking(move || {
+            if let Some(Err(error)) =
+                Handle::current().block_on(stop.run_until_cancelled(self.step(&site)))
+            {
+                tracing::warn!(job = ?self, %error, "a job of a table's backups is tried again");
+            }
+        });
+        Step {
+            began: Instant::now(),
+            task,
+            _stop: guard,
+        }
+    }
+
+    async fn step(&self, site: &Site) -> Result<(), JobError> {
+        std::fs::create_dir_all(&site.scratch)?;
+        match self {
+            Job::Log(id) | Job::Backup(id) | Job::Removal(id) => archiver::step(site, id).await,
+            Job::Restore(name) => restore::restore(site, name).await,
+            Job::Transfer(id) => transfer::step(site, id).await,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Records {
+    tables: Mirror<TableRecord>,
+    backups: Mirror<Backup>,
+    transfers: Mirror<Transfer>,
+}
+
+impl Records {
+    fn due(&mut self, view: &View) -> Result<Vec<Job>, CatalogError> {
+        self.tables.refresh(view)?;
+        self.backups.refresh(view)?;
+        self.transfers.refresh(view)?;
+        let now = UnixMillis::now();
+        let backups = self
+            .backups
+            .iter()
+            .filter_map(|stored| self.of_backup(&stored.record, now));
+        let restores = self
+            .tables
+            .iter()
+            .filter(|table| matches!(table.record.filling, Some(Filling::Restore { .. })));
+        let transfers = self
+            .transfers
+            .iter()
+            .filter(|stored| transfer::is_due(&stored.record, now));
+        Ok(backups
+            .chain(restores.map(|table| Job::Restore(table.id.clone())))
+            .chain(transfers.map(|stored| Job::Transfer(stored.id.clone())))
+            .collect())
+    }
+
+    fn of_backup(&self, backup: &Backup, now: UnixMillis) -> Option<Job> {
+        let stays = self
+            .tables
+            .get(&backup.table_name)
+            .is_some_and(|table| table.record.status != TableStatus::Deleting);
+        let goes_on = stays
+            && matches!(backup.kind, BackupKind::Continuous(_))
+            && !backup.chain.bases.is_empty();
+        match backup.state {
+            BackupState::Open if goes_on => Some(Job::Log(backup.id())),
+            BackupState::Open => Some(Job::Backup(backup.id())),
+            BackupState::Whole if backup.expires_at().is_none_or(|at| at > now) => None,
+            BackupState::Whole | BackupState::Deleting => Some(Job::Removal(backup.id())),
+        }
+    }
+}
+
+/// Backs tables up, restores, exports and imports them, whenever this node's voter leads the catalog; until the future is dropped.
+pub async fn run_backups(voter: Arc<Replica>, site: Site) {
+    match tokio::fs::remove_dir_all(&site.scratch).await {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            tracing::warn!(%error, "files of earlier backups stay")
+        }
+        _ => {}
+    }
+    let site = Arc::new(site);
+    let mut bell = site.catalog.view().subscribe();
+    let (mut records, mut steps) = (Records::default(), BTreeMap::new());
+    loop {
+        bell.mark_unchanged();
+        match voter.sessions().map(|_| records.due(site.catalog.view())) {
+            Ok(Ok(due)) => begin_steps(&site, due, &mut steps),
+            Ok(Err(error)) => tracing::warn!(%error, "backups of tables cannot be read"),
+            // Another voter leads.
+            Err(_) => steps.clear(),
+        }
+        tokio::select! {
+            _ = bell.changed() => {}
+            () = tokio::time::sleep(LOOK_EVERY) => {}
+        }
+    }
+}
+
+/// Ends the steps of jobs that are over, and begins others: first of the job that has waited longest.
+fn begin_steps(site: &Arc<Site>, mut due: Vec<Job>, steps: &mut BTreeMap<Job, Step>) {
+    steps.retain(|job, _| due.contains(job));
+    due.retain(|job| {
+        steps
+            .get(job)
+            .is_none_or(|last| last.task.is_finished() && last.began.elapsed() >= STEP_EVERY)
+    });
+    due.sort_by_key(|job| steps.get(job).map(|last| last.began));
+    for job in due {
+        let running = steps.iter().filter(|(other, step)| {
+            discriminant(*other) == discriminant(&job) && !step.task.is_finished()
+        });
+        if running.count() < RUNNING_MAX {
+            steps.insert(job.clone(), job.begin(site.clone()));
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! What jobs work with.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_archive::{Archive, ObjectName};
+use quorate_control::Catalog;
+
+use crate::backups::error::JobError;
+use crate::model::Backup;
+use crate::routing::PartitionCalls;
+
+/// A node as the place of jobs.
+pub struct Site {
+    /// A folder for files on their way. It is emptied at each start.
+    pub(crate) scratch: PathBuf,
+    /// The time between two full copies of a table that changes.
+    pub(crate) base_every: Duration,
+    pub(crate) catalog: Catalog,
+    pub(crate) calls: Arc<PartitionCalls>,
+    pub(crate) archive: Option<Archive>,
+}
+
+impl Site {
+    pub(super) fn archive(&self) -> Result<&Archive, JobError> {
+        self.archive.as_ref().ok_or(JobError::NoArchive)
+    }
+}
+
+impl Backup {
+    /// The name of something of this backup in the archive. Regions may share an archive: the table's UUID keeps them apart.
+    pub(super) fn object(&self, below: &str) -> Result<ObjectName, JobError> {
+        Ok(format!("dynamodb/{}/{}/{below}", self.table.table_id, self.id()).parse()?)
+    }
+
+    pub(super) fn log_file(&self, number: u64) -> Result<ObjectName, JobError> {
+        self.object(&format!("log/{number:010}"))
+    }
+
+    pub(super) fn base_file(&self, attempt: u64, number: u64) -> Result<ObjectName, JobError> {
+        self.object(&format!("base/{attempt}/{number:06}"))
+    }
+}

@@ -1,0 +1,80 @@
+//! Carries an export or an import out, and writes down what it came to.
+
+use quorate_archive::ArchiveError;
+use quorate_base::UnixMillis;
+use quorate_control::{Txn, retry};
+
+use crate::backups::error::JobError;
+use crate::backups::site::Site;
+use crate::backups::{export, import};
+use crate::model::{DAY_MS, Filling, TableRecord, TableStatus, Tally, Transfer, Way};
+
+/// How long one that has ended is told of, as at AWS.
+const KEPT_MS: u64 = 90 * DAY_MS;
+
+/// Whether it is to be carried out, or forgotten.
+pub(super) fn is_due(transfer: &Transfer, now: UnixMillis) -> bool {
+    transfer
+        .ended
+        .as_ref()
+        .is_none_or(|(at, _)| now.millis_since(*at) > KEPT_MS)
+}
+
+pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
+    let catalog = &site.catalog;
+    let stored = catalog.read::<Transfer>(id).await?;
+    let Some(stored) = stored.filter(|stored| is_due(&stored.record, UnixMillis::now())) else {
+        return Ok(());
+    };
+    let transfer = &stored.record;
+    let done = match &transfer.way {
+        _ if transfer.ended.is_some() => {
+            return Ok(catalog.commit(Txn::new().remove(&stored)).await.map(drop)?);
+        }
+        Way::Export(way) => export::export(site, id, transfer, way).await,
+        Way::Import(way) => import::import(site, id, transfer, way).await,
+    };
+    let tally = done.or_else(failed)?;
+    // Bad items leave a table with the others. Any other failure leaves none.
+    let leaves_table = tally.failure.is_none() || tally.skipped > 0;
+    let ended = Transfer {
+        ended: Some((UnixMillis::now(), tally)),
+        ..transfer.clone()
+    };
+    let written = retry(|| async {
+        let mut txn = Txn::new().replace(&stored, &ended);
+        if let Way::Import(import) = &transfer.way
+            && let Some(table) = catalog.read::<TableRecord>(&import.table_name).await?
+            && matches!(&table.record.filling, Some(Filling::Import(own)) if own == id)
+        {
+            let mut record = TableRecord {
+                filling: None,
+                ..table.record.clone()
+            };
+            // Callers go by the import's status, and read the table at once. The loader has heard from all its partitions.
+            if leaves_table {
+                record.activate();
+            } else {
+                record.status = TableStatus::Deleting;
+            }
+            txn = txn.replace(&table, &record);
+        }
+        catalog.commit(txn).await.map(drop)
+    });
+    Ok(written.await?)
+}
+
+/// What a transfer comes to with this error, unless it is to be tried again.
+fn failed(error: JobError) -> Result<Tally, JobError> {
+    let code = match &error {
+        _ if error.passes() => return Err(error),
+        JobError::Archive(ArchiveError::NoBucket { .. }) => "S3NoSuchBucket",
+        JobError::Archive(ArchiveError::Refused { .. }) => "S3AccessDenied",
+        JobError::Archive(ArchiveError::BadName { .. }) => "ValidationException",
+        _ => "InternalServerError",
+    };
+    Ok(Tally {
+        failure: Some((code.to_owned(), error.to_string())),
+        ..Tally::default()
+    })
+}

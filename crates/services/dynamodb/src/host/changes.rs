@@ -1,0 +1,149 @@
+//! What a leader does for those who tap its changes, and for those who fill a new table.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use quorate_base::UnixMillis;
+use quorate_dynamo_store::{Effect, Partition, ReadError, Sequence, StoreError, Taps, WriteOp};
+
+use crate::host::replica::Replica;
+use crate::host::settling::Settled;
+use crate::messages::{
+    Answer, ChangeOp, Freshness, Loaded, NotWritten, Refusal, ShardPage, ShardRead, ShardStart,
+};
+use crate::model::TableTaps;
+
+impl Replica {
+    pub(super) async fn answer_changes(self: &Arc<Self>, op: ChangeOp) -> Result<Answer, Refusal> {
+        // Pages take long, and must not hold up what else came on the connection.
+        tokio::task::yield_now().await;
+        match op {
+            ChangeOp::Extent {
+                position,
+                taps,
+                seal_ms,
+            } => {
+                if seal_ms.is_some() || self.partition.change_log().taps.revision < taps.revision {
+                    self.set_taps(taps, seal_ms.unwrap_or(0)).await?;
+                }
+                let extent = self.read(Freshness::Strong, |p| Ok(p.extent()?)).await?;
+                let is_here = extent.range.contains(position);
+                is_here
+                    .then(|| Answer::Extent(Box::new(extent)))
+                    .ok_or(Refusal::Elsewhere)
+            }
+            ChangeOp::Shard(asked) => self
+                .read(Freshness::Strong, |p| read_shard(p, &asked))
+                .await
+                .map(Answer::Shard),
+            ChangeOp::Page(range) => {
+                let read = |p: &Partition| Ok(p.changes(range.clone(), usize::MAX)?);
+                self.read(Freshness::Strong, read)
+                    .await
+                    .map(Answer::Changes)
+            }
+            ChangeOp::Release(tap, before) => {
+                self.carry_out(&Effect::Release {
+                    taps: vec![(tap, before)],
+                })
+                .await?;
+                Ok(Answer::Done)
+            }
+            ChangeOp::Copy(row) => {
+                let (items, next) = self.read(Freshness::Strong, |p| p.copy_from(&row)).await?;
+                Ok(Answer::Copied(items, next))
+            }
+        }
+    }
+
+    /// Has the partition take the taps, and brings its clock to this moment, or to `clock_ms` if that is later.
+    pub(super) async fn set_taps(&self, taps: Taps, clock_ms: u64) -> Result<(), Refusal> {
+        let clock_ms = clock_ms.max(UnixMillis::now().0);
+        self.carry_out(&Effect::SetTaps { taps, clock_ms }).await
+    }
+
+    pub(super) async fn carry_out(&self, effect: &Effect) -> Result<(), Refusal> {
+        match self.command(effect).await? {
+            Settled::Done => Ok(()),
+            Settled::Again | Settled::Refused => Err(Refusal::Unavailable(String::from(
+                "leadership changed meanwhile",
+            ))),
+        }
+    }
+
+    /// Makes many writes, each by itself.
+    pub(super) async fn load(self: &Arc<Self>, writes: &[WriteOp]) -> Result<Answer, Refusal> {
+        self.lead().await?;
+        let written = join_all(writes.iter().map(|write| self.write(write, false))).await;
+        let loaded = written.into_iter().map(|written| match written {
+            Ok(Answer::Wrote(_)) => Loaded::Done,
+            Ok(Answer::NotWritten(NotWritten::Validation(why))) | Err(Refusal::Invalid(why)) => {
+                Loaded::Invalid(why)
+            }
+            other => Loaded::Again(format!("{other:?}")),
+        });
+        Ok(Answer::Loaded(loaded.collect()))
+    }
+}
+
+/// What brings a partition's changes in line with its table: other taps, or the removal of what is too old. None when they are.
+pub(super) fn upkeep(
+    partition: &Partition,
+    table: &TableTaps,
+    retention: Duration,
+) -> Result<Option<Effect>, StoreError> {
+    let (log, now_ms) = (partition.change_log(), UnixMillis::now().0);
+    if log.taps.revision < table.revision() {
+        return Ok(Some(Effect::SetTaps {
+            taps: table.told(),
+            clock_ms: now_ms,
+        }));
+    }
+    let ago =
+        |time: Duration| now_ms.saturating_sub(time.as_millis().try_into().unwrap_or(u64::MAX));
+    let mut taps = Vec::new();
+    for stream in table.streams() {
+        let Some(kept) = log.kept(stream.tap).filter(|kept| *kept < log.next) else {
+            continue;
+        };
+        // Records go in batches: once the oldest is a little overdue, all that are due.
+        if partition.first_change_since(kept..kept.next(), ago(retention + retention / 1_000))?
+            > kept
+        {
+            taps.push((
+                stream.tap,
+                partition.first_change_since(kept..log.next, ago(retention))?,
+            ));
+        }
+    }
+    Ok((log.has_waste() || !taps.is_empty()).then_some(Effect::Release { taps }))
+}
+
+fn read_shard(partition: &Partition, asked: &ShardRead) -> Result<ShardPage, ReadError> {
+    let log = partition.change_log();
+    let Some(shard) = log
+        .shards
+        .iter()
+        .find(|shard| (shard.tap, shard.id) == (asked.tap, asked.shard))
+    else {
+        return Ok(ShardPage::Gone);
+    };
+    let end = shard.last.map_or(log.next, Sequence::next);
+    let from = match asked.start {
+        ShardStart::Oldest => shard.kept,
+        ShardStart::Latest => end,
+        ShardStart::Since(at) => partition.first_change_since(shard.kept..end, at.0)?,
+        ShardStart::At(at) if at < shard.first || at > end => return Ok(ShardPage::Outside),
+        // The first row is no record: nothing is lost with it.
+        ShardStart::At(at) => at.max(shard.first.next()),
+    };
+    Ok(match partition.changes(from..end, asked.limit)? {
+        Some(page) if from >= shard.kept => ShardPage::Read {
+            is_end: shard.last.is_some() && page.next == end,
+            page,
+        },
+        _ => ShardPage::Trimmed,
+    })
+}

@@ -1,0 +1,206 @@
+//! A backup of a table: copies of its items, and its changes since before the first copy began.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_control::Record;
+use quorate_dynamo_store::{PartitionId, Sequence, TapId};
+
+use crate::model::{TableNumber, TableRecord};
+
+pub(crate) const DAY_MS: u64 = 86_400_000;
+/// How far back a table can be restored at most, and how long the backup of a deleted one is kept.
+pub(crate) const DAYS_MAX: u64 = 35;
+
+/// What a backup is for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupKind {
+    /// One moment, under the name that a user gave.
+    Asked(String),
+    /// Any moment of so many days.
+    Continuous(u64),
+    /// The last moment of a table that had continuous backups.
+    OfDeleted,
+}
+
+/// How far a backup is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupState {
+    /// It taps its table.
+    Open,
+    /// It no longer needs its table.
+    Whole,
+    /// Its objects are removed once nothing reads them.
+    Deleting,
+}
+
+/// A copy of all items, made while they changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Base {
+    /// Names its folder.
+    pub(crate) attempt: u64,
+    pub(crate) files: u64,
+    pub(crate) items: u64,
+    pub(crate) bytes: u64,
+    /// It serves this moment and later ones: no earlier file of the log has a later stamp.
+    pub(crate) from: UnixMillis,
+    /// The files of the log that have what changed while it was made.
+    pub(crate) log: Range<u64>,
+}
+
+/// How far a log reaches.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LogEnd {
+    /// Where it goes on in each partition.
+    pub(crate) places: Vec<(PartitionId, Sequence)>,
+    /// It has every change with a stamp below this.
+    pub(crate) settled_ms: u64,
+}
+
+/// What a backup has in the archive.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Chain {
+    /// How many bases were begun. Only the last one may still come to count.
+    pub(crate) attempts: u64,
+    /// Oldest first.
+    pub(crate) bases: Vec<Base>,
+    /// The numbers of the log's files.
+    pub(crate) log: Range<u64>,
+    pub(crate) end: LogEnd,
+}
+
+impl Chain {
+    /// Whether all that happened up to a moment is archived.
+    pub(crate) fn reaches(&self, moment: UnixMillis) -> bool {
+        self.end.settled_ms > moment.0
+    }
+
+    /// The base that leaves the least log to read for a moment.
+    pub(crate) fn base_for(&self, moment: UnixMillis) -> Option<&Base> {
+        self.bases.iter().rfind(|base| base.from <= moment)
+    }
+
+    /// Without the bases that no moment from `earliest` on needs.
+    pub(crate) fn since(&self, earliest: UnixMillis) -> Chain {
+        let first = self.base_for(earliest).map_or(0, |base| base.attempt);
+        let mut kept = self.clone();
+        kept.bases.retain(|base| base.attempt >= first);
+        kept
+    }
+}
+
+/// A backup. Id in the catalog: [`Backup::id_of`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backup {
+    /// Its table's name.
+    pub table_name: String,
+    /// That table as it was.
+    pub(crate) table: TableRecord,
+    pub(crate) tap: TapId,
+    /// What it is for.
+    pub kind: BackupKind,
+    /// How far it is.
+    pub state: BackupState,
+    /// Its moment; of a continuous one, the first. None until every partition has the tap.
+    pub(crate) moment: Option<UnixMillis>,
+    pub(crate) chain: Chain,
+    /// Why its last step failed.
+    pub trouble: Option<String>,
+}
+
+impl Backup {
+    /// The last part of its ARN.
+    #[must_use]
+    pub fn id_of(table: TableNumber, tap: TapId) -> String {
+        format!("{:014}-{:08x}", tap.0, table.0)
+    }
+
+    pub(crate) fn id(&self) -> String {
+        Backup::id_of(self.table.number, self.tap)
+    }
+
+    pub(crate) fn created_at(&self) -> UnixMillis {
+        self.moment.unwrap_or(UnixMillis(self.tap.0))
+    }
+
+    pub(crate) fn expires_at(&self) -> Option<UnixMillis> {
+        let moment = self.moment.filter(|_| self.kind == BackupKind::OfDeleted)?;
+        Some(UnixMillis(moment.0 + DAYS_MAX * DAY_MS))
+    }
+
+    /// The first moment that can be restored, and the last one that is archived.
+    #[must_use]
+    pub fn window(&self, now: UnixMillis) -> (UnixMillis, UnixMillis) {
+        let BackupKind::Continuous(days) = self.kind else {
+            return (self.created_at(), self.created_at());
+        };
+        let oldest = self.chain.bases.first().map_or(0, |base| base.from.0);
+        let earliest = self
+            .created_at()
+            .0
+            .max(oldest)
+            .max(now.0.saturating_sub(days * DAY_MS));
+        (
+            UnixMillis(earliest),
+            UnixMillis(earliest.max(self.chain.end.settled_ms.saturating_sub(1))),
+        )
+    }
+}
+
+impl Record for Backup {
+    const TABLE: &'static str = "dynamodb/backup";
+    const VERSION: u32 = 1;
+}
+
+/// One moment of a backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupMoment {
+    pub(crate) backup: String,
+    pub(crate) table_name: String,
+    pub(crate) moment: UnixMillis,
+}
+
+/// Where the items of a table come from that is being created.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Filling {
+    /// From a backup.
+    Restore {
+        /// Which, and of when.
+        from: BackupMoment,
+        /// Whether that is a continuous one.
+        to_point_in_time: bool,
+        /// Why the last attempt failed. The table can be deleted then.
+        trouble: Option<String>,
+    },
+    /// From the import with this id.
+    Import(String),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_base_before_the_earliest_moment_is_kept() {
+        let base = |attempt, from| Base {
+            attempt,
+            files: 1,
+            items: 0,
+            bytes: 0,
+            from: UnixMillis(from),
+            log: 0..0,
+        };
+        let chain = Chain {
+            bases: vec![base(1, 5), base(3, 100), base(4, 200)],
+            ..Chain::default()
+        };
+        for (earliest, kept) in [(0, 3), (99, 3), (100, 2), (199, 2), (9_000, 1)] {
+            assert_eq!(
+                chain.since(UnixMillis(earliest)).bases,
+                chain.bases[3 - kept..]
+            );
+        }
+    }
+}

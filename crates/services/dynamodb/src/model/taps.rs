@@ -1,0 +1,135 @@
+//! Who reads a table's changes: its streams and its backups.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_dynamo_store::{Tap, TapId, Taps};
+
+/// AWS's `StreamViewType`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamView {
+    /// Whether records have the item as it was.
+    pub old: bool,
+    /// Whether they have it as it became.
+    pub new: bool,
+}
+
+/// One stream of a table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stream {
+    /// Its tap, which also says when it was asked for.
+    pub tap: TapId,
+    /// What its records hold.
+    pub view: StreamView,
+    /// When it was switched off.
+    pub ended_at: Option<UnixMillis>,
+}
+
+/// The taps of one table. Each change raises the revision, by which partitions tell a late word from a new one.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TableTaps {
+    revision: u64,
+    last: TapId,
+    streams: Vec<Stream>,
+    backups: BTreeSet<TapId>,
+    /// The one of `backups` that goes on for good.
+    recovery: Option<TapId>,
+}
+
+impl TableTaps {
+    pub(crate) fn is_unused(&self) -> bool {
+        self.revision == 0
+    }
+
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Oldest first.
+    pub(crate) fn streams(&self) -> &[Stream] {
+        &self.streams
+    }
+
+    pub(crate) fn open_stream(&self) -> Option<&Stream> {
+        self.streams
+            .last()
+            .filter(|stream| stream.ended_at.is_none())
+    }
+
+    pub(crate) fn recovery(&self) -> Option<TapId> {
+        self.recovery
+    }
+
+    /// Whether a backup still needs the table's partitions.
+    pub(crate) fn is_backed_up(&self) -> bool {
+        !self.backups.is_empty()
+    }
+
+    fn take_id(&mut self, now: UnixMillis) -> TapId {
+        self.revision += 1;
+        self.last = TapId(now.0.max(self.last.0 + 1));
+        self.last
+    }
+
+    pub(crate) fn begin_stream(&mut self, view: StreamView, now: UnixMillis) {
+        let tap = self.take_id(now);
+        self.streams.push(Stream {
+            tap,
+            view,
+            ended_at: None,
+        });
+    }
+
+    pub(crate) fn end_stream(&mut self, now: UnixMillis) {
+        self.revision += 1;
+        for stream in &mut self.streams {
+            stream.ended_at.get_or_insert(now);
+        }
+    }
+
+    /// Forgets the streams that ended before a moment. False when there were none.
+    pub(crate) fn forget_streams(&mut self, before: UnixMillis) -> bool {
+        let count = self.streams.len();
+        self.streams
+            .retain(|stream| stream.ended_at.is_none_or(|at| at >= before));
+        let changed = self.streams.len() < count;
+        self.revision += u64::from(changed);
+        changed
+    }
+
+    pub(crate) fn begin_backup(&mut self, is_continuous: bool, now: UnixMillis) -> TapId {
+        let tap = self.take_id(now);
+        self.backups.insert(tap);
+        if is_continuous {
+            self.recovery = Some(tap);
+        }
+        tap
+    }
+
+    pub(crate) fn end_backup(&mut self, tap: TapId) {
+        self.revision += u64::from(self.backups.remove(&tap));
+        self.recovery.take_if(|own| *own == tap);
+    }
+
+    /// As partitions are told of them.
+    pub(crate) fn told(&self) -> Taps {
+        let streams = self.streams.iter().map(|stream| Tap {
+            id: stream.tap,
+            is_open: stream.ended_at.is_none(),
+            old_images: stream.view.old,
+            new_images: stream.view.new,
+        });
+        let backups = self.backups.iter().map(|id| Tap {
+            id: *id,
+            is_open: true,
+            old_images: true,
+            new_images: true,
+        });
+        Taps {
+            revision: self.revision,
+            list: streams.chain(backups).collect(),
+        }
+    }
+}

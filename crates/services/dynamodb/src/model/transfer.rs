@@ -1,0 +1,115 @@
+//! Exports of tables to buckets, and imports from them.
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_control::Record;
+use quorate_dynamo_files::{Compression, Encoding, Format};
+
+use crate::model::{BackupMoment, TableRecord};
+
+/// A place in a bucket.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BucketPlace {
+    pub(crate) bucket: String,
+    pub(crate) owner: Option<String>,
+    pub(crate) prefix: Option<String>,
+}
+
+/// What a transfer came to.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Tally {
+    pub(crate) items: u64,
+    pub(crate) bytes: u64,
+    /// What was no item.
+    pub(crate) skipped: u64,
+    /// AWS's `FailureCode` and `FailureMessage`.
+    pub(crate) failure: Option<(String, String)>,
+}
+
+/// An export or an import. Id in the catalog: the last part of its ARN.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Transfer {
+    pub(crate) table_arn: String,
+    pub(crate) table_id: String,
+    /// The `ClientToken`, and a digest of the request that came with it.
+    pub(crate) token: Option<(String, String)>,
+    pub(crate) place: BucketPlace,
+    pub(crate) began_at: UnixMillis,
+    pub(crate) ended: Option<(UnixMillis, Tally)>,
+    pub(crate) way: Way,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Way {
+    Export(Export),
+    Import(Box<Import>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Export {
+    /// An incremental export has the changes before this moment.
+    pub(crate) of: BackupMoment,
+    pub(crate) increment: Option<Increment>,
+    pub(crate) encoding: Encoding,
+    pub(crate) sse_algorithm: String,
+    pub(crate) sse_key: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Increment {
+    pub(crate) from: UnixMillis,
+    pub(crate) old_images: bool,
+}
+
+impl Increment {
+    /// AWS's `ExportViewType`.
+    pub(crate) fn view(self) -> &'static str {
+        if self.old_images {
+            "NEW_AND_OLD_IMAGES"
+        } else {
+            "NEW_IMAGE"
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Import {
+    pub(crate) table_name: String,
+    /// As it was asked for.
+    pub(crate) table: TableRecord,
+    pub(crate) format: Format,
+    pub(crate) compression: Compression,
+}
+
+impl Transfer {
+    pub(crate) fn word(&self) -> &'static str {
+        match self.way {
+            Way::Export(_) => "export",
+            Way::Import(_) => "import",
+        }
+    }
+
+    pub(crate) fn arn(&self, id: &str) -> String {
+        format!("{}/{}/{id}", self.table_arn, self.word())
+    }
+
+    /// The key of a file of an export.
+    pub(crate) fn key(&self, file: &str) -> String {
+        match self
+            .place
+            .prefix
+            .as_deref()
+            .unwrap_or_default()
+            .trim_matches('/')
+        {
+            "" => format!("AWSDynamoDB/{file}"),
+            prefix => format!("{prefix}/AWSDynamoDB/{file}"),
+        }
+    }
+}
+
+impl Record for Transfer {
+    const TABLE: &'static str = "dynamodb/transfer";
+    const VERSION: u32 = 1;
+}

@@ -1,0 +1,56 @@
+//! Asking all partitions of a table about their changes.
+
+use quorate_base::UnixMillis;
+use quorate_dynamo_store::Extent;
+
+use crate::messages::{Answer, ChangeOp, Op};
+use crate::model::TableRecord;
+use crate::routing::{Destination, PartitionCalls, RouteError};
+
+impl PartitionCalls {
+    /// Sees that every partition has the table's taps, and tells how far each is. With `seal_ms` each brings its clock to its
+    /// present, and to that at least.
+    ///
+    /// Partitions say themselves where they end, so a split leaves none out. A partition comes before those that were split off it.
+    pub(crate) async fn extents(
+        &self,
+        name: &str,
+        table: &TableRecord,
+        seal_ms: Option<u64>,
+    ) -> Result<Vec<Extent>, RouteError> {
+        let (mut extents, mut next) = (Vec::new(), Some(0));
+        while let Some(position) = next {
+            let op = Op::Changes(ChangeOp::Extent {
+                position,
+                taps: table.taps.told(),
+                seal_ms,
+            });
+            let Answer::Extent(extent) = self
+                .repeat(&Destination::within(name, table, position), op)
+                .await?
+            else {
+                return Err(RouteError::unexpected());
+            };
+            next = extent.range.last.checked_add(1);
+            extents.push(*extent);
+        }
+        Ok(extents)
+    }
+
+    /// A moment that has every write that was acknowledged before the call, and none that begins after it, whatever the nodes'
+    /// clocks say.
+    pub(crate) async fn fix_moment(
+        &self,
+        name: &str,
+        table: &TableRecord,
+    ) -> Result<UnixMillis, RouteError> {
+        let extents = self.extents(name, table, Some(0)).await?;
+        let moment = extents
+            .iter()
+            .map(|extent| extent.log.clock_ms)
+            .max()
+            .unwrap_or(0);
+        self.extents(name, table, Some(moment + 1)).await?;
+        Ok(UnixMillis(moment))
+    }
+}
