@@ -1,11 +1,13 @@
 //! A data folder as one file: so it goes to an archive, and comes back.
+//!
+//! Format 1 is a tar in gzip. Format 2 is several of these, one behind the other, so one reader takes both.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter};
+use std::io::{self, BufReader, BufWriter, Write};
 use std::path::Path;
 
 use flate2::Compression;
-use flate2::read::GzDecoder;
+use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
 use crate::account::EngineAccount;
@@ -30,6 +32,18 @@ pub fn pack(folder: &Path, file: &Path) -> Result<u64, EngineError> {
     packed().map_err(EngineError::io(doing))
 }
 
+/// Adds what the packed file `more` holds to `file`, below the folder `below`. Blocks.
+pub(crate) fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
+    let to = BufWriter::new(File::options().append(true).open(file)?);
+    let mut archive = tar::Builder::new(GzEncoder::new(to, Compression::fast()));
+    for entry in tar::Archive::new(MultiGzDecoder::new(File::open(more)?)).entries()? {
+        let entry = entry?;
+        let (mut header, path) = (entry.header().clone(), Path::new(below).join(entry.path()?));
+        archive.append_data(&mut header, path, entry)?;
+    }
+    archive.into_inner()?.finish()?.flush()
+}
+
 /// Lays down in `folder`, which must not be there, what `pack` put into `file`; durable when this returns. Blocks.
 ///
 /// # Errors
@@ -37,9 +51,10 @@ pub fn pack(folder: &Path, file: &Path) -> Result<u64, EngineError> {
 pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
     account.make_private_dir(folder)?;
     let unpacked = || -> io::Result<()> {
-        let from = GzDecoder::new(BufReader::new(File::open(file)?));
+        let from = MultiGzDecoder::new(BufReader::new(File::open(file)?));
         let mut archive = tar::Archive::new(from);
         archive.set_preserve_permissions(true);
+        archive.set_ignore_zeros(true);
         archive.unpack(folder)
     };
     let failed = || EngineError::io(format!("lay down {}", folder.display()));
@@ -51,7 +66,8 @@ pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(),
 }
 
 /// Bytes of the files below a folder; those that vanish meanwhile count for nothing.
-pub(crate) fn bytes_below(folder: &Path) -> u64 {
+#[must_use]
+pub fn bytes_below(folder: &Path) -> u64 {
     let mut waiting = vec![folder.to_path_buf()];
     let mut bytes = 0;
     while let Some(folder) = waiting.pop() {

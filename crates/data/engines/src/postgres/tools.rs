@@ -20,6 +20,7 @@ use super::server::PostgresHost;
 use crate::durable;
 use crate::error::EngineError;
 use crate::guard::{GuardExit, GuardedCommand};
+use crate::image;
 use crate::logtail::{LogTail, NO_SPACE};
 use crate::strays;
 
@@ -152,6 +153,32 @@ impl PostgresTools {
     /// [`EngineError::DataUnusable`] when there is data, [`EngineError::Tool`],
     /// [`EngineError::NoSpace`].
     pub async fn base_backup(&self, upstream: &Upstream) -> Result<(), EngineError> {
+        self.copy(upstream, &[]).await?;
+        self.take_over()
+    }
+
+    /// As [`PostgresTools::base_backup`], into one file for `image::unpack`, which is not synced. The data never lies here unpacked:
+    /// to write and remove gigabytes holds up the commits of a server on the same disk.
+    ///
+    /// # Errors
+    /// As `base_backup`.
+    pub async fn packed_backup(&self, upstream: &Upstream, file: &Path) -> Result<(), EngineError> {
+        self.copy(upstream, &["--format=tar", "--compress=1", "--no-sync"])
+            .await?;
+        let (made, file) = (self.paths.copying(), file.to_owned());
+        let joined = tokio::task::spawn_blocking(move || {
+            let (data, log) = (made.join("base.tar.gz"), made.join("pg_wal.tar.gz"));
+            fs::rename(data, &file)?;
+            image::append(&file, &log, "pg_wal")?;
+            fs::remove_file(log)?;
+            // Fails if a tablespace has left a file of its own, without which the copy is not whole.
+            fs::remove_dir(made)
+        });
+        let joined = joined.await.unwrap_or_else(|e| Err(e.into()));
+        joined.map_err(EngineError::io("put the copy into one file"))
+    }
+
+    async fn copy(&self, upstream: &Upstream, options: &[&str]) -> Result<(), EngineError> {
         self.make_way()?;
         let mut args: Vec<OsString> = [
             "--wal-method=stream",
@@ -161,6 +188,7 @@ impl PostgresTools {
         ]
         .map(OsString::from)
         .into();
+        args.extend(options.iter().map(OsString::from));
         args.push("--pgdata".into());
         args.push(self.paths.copying().into());
         args.push("--dbname".into());
@@ -172,7 +200,7 @@ impl PostgresTools {
         if ran.exit != GuardExit::Ended(0) {
             return Err(self.failure("pg_basebackup", ran));
         }
-        self.take_over()
+        Ok(())
     }
 
     /// Takes back what this folder wrote after its history left the source's. The server must be

@@ -5,13 +5,16 @@
 
 use std::fs;
 use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
 
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, spawn_blocking};
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_backup::{LogChain, PieceError, open_chain};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, retry};
+use quorate_engines::mysql::RunningMysql;
 use quorate_engines::postgres::{
     MemberPaths, PostgresTools, ReplicationPeer, RunningPostgres, Upstream, WalPosition,
     replication_peers,
@@ -66,8 +69,9 @@ impl Drop for Taking {
 
 /// What a copy is made of.
 enum Source {
-    Postgres(Box<(PostgresTools, Upstream)>),
-    Mysql(Server),
+    /// With the primary's data folder, whose size is told.
+    Postgres(Box<(PostgresTools, Upstream, PathBuf)>),
+    Mysql(Arc<RunningMysql>),
 }
 
 impl Member {
@@ -144,9 +148,9 @@ impl Member {
                     .postgres(look)
                     .map_err(|e| EngineError::io("find the programs")(std::io::Error::other(e)))?;
                 let tools = PostgresTools::new(host, image.clone());
-                Source::Postgres(Box::new((tools, upstream)))
+                Source::Postgres(Box::new((tools, upstream, self.paths.data())))
             }
-            server @ Server::Mysql(_) => Source::Mysql(server),
+            Server::Mysql(server) => Source::Mysql(server),
         };
         let name = format!("{}/{}", snapshot.folder(), resource_id("data"));
         let name: ObjectName = name.parse()?;
@@ -231,7 +235,7 @@ impl Member {
             archive.fetch_file(&name, &file, None).await?;
             let (data, account) = (place.data(), self.host.account.clone());
             let packed = file.clone();
-            tokio::task::spawn_blocking(move || image::unpack(&packed, &data, &account)).await??;
+            spawn_blocking(move || image::unpack(&packed, &data, &account)).await??;
             fs::remove_file(&file).map_err(EngineError::io("remove what was unpacked"))?;
             Ok::<MemberPaths, SnapshotError>(place)
         };
@@ -275,22 +279,32 @@ async fn take(
     archive: Archive,
     name: ObjectName,
 ) -> Result<SnapshotObject, SnapshotError> {
-    match source {
-        Source::Postgres(source) => source.0.base_backup(&source.1).await?,
-        Source::Mysql(Server::Mysql(server)) => server.copy_still(&place.data()).await?,
-        Source::Mysql(Server::Postgres(_)) => return Err(not_running().into()),
-    }
-    let complete_at = Some(UnixMillis::now());
-    let (data, file) = (place.data(), place.root().join(PACKED));
-    let packed = file.clone();
-    let data_bytes = tokio::task::spawn_blocking(move || image::pack(&data, &packed)).await??;
+    let file = place.root().join(PACKED);
+    let (complete_at, data_bytes) = match source {
+        Source::Postgres(source) => {
+            let (tools, upstream, data) = *source;
+            tools.packed_backup(&upstream, &file).await?;
+            (
+                UnixMillis::now(),
+                spawn_blocking(move || image::bytes_below(&data)).await?,
+            )
+        }
+        Source::Mysql(server) => {
+            let (data, file) = (place.data(), file.clone());
+            server.copy_still(&data).await?;
+            (
+                UnixMillis::now(),
+                spawn_blocking(move || image::pack(&data, &file)).await??,
+            )
+        }
+    };
     let stored = archive.store_file(&name, &file).await?;
     Ok(SnapshotObject {
         name: name.to_string(),
         size_bytes: stored.size_bytes,
         data_bytes,
         log_from: None,
-        complete_at,
+        complete_at: Some(complete_at),
     })
 }
 
