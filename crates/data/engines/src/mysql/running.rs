@@ -17,7 +17,7 @@ use super::external::Applying;
 use super::flavour::Flavour;
 use super::install::{MysqlInstall, MysqlVersion};
 use super::paths::MysqlPaths;
-use super::standby::{NO_SUCH_THREAD, ONCE_MAX, USER_PREFIX as STANDBY_PREFIX};
+use super::standby::{NO_SUCH_THREAD, ONCE_MAX, waits};
 use super::standing::default_of;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
@@ -27,8 +27,8 @@ use crate::process::{EngineProcess, ExitKind, millis};
 const LOOK_PAUSE_MIN: Duration = Duration::from_millis(5);
 const LOOK_PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// How long a server that is to stop may take to send its followers away.
-const FOLLOWERS_END_MAX: Duration = Duration::from_secs(1);
+/// How long a server that is to stop may take to end its commits and send its followers away.
+const QUIET_MAX: Duration = Duration::from_secs(1);
 
 const CHARACTER_SET: &str = "character_set_server";
 const COLLATION: &str = "collation_server";
@@ -107,23 +107,35 @@ impl RunningMysql {
 
     /// Stops the server in order and waits for its end.
     ///
-    /// A MySQL with followers waits up to eight seconds for idle clients before it lets the followers go. So they are sent away
-    /// first: they go on from where they are. A standby stays, as commits may wait for it.
-    ///
     /// # Errors
     /// As [`EngineProcess::stop`].
     pub async fn stop(&self, within: Duration) -> Result<ExitKind, EngineError> {
-        if self.flavour() == Flavour::Mysql {
-            let followers =
-                format!("command LIKE 'Binlog Dump%' AND user NOT LIKE '{STANDBY_PREFIX}%'");
-            let ending = self.end_connections("send followers away", &followers);
-            match tokio::time::timeout(FOLLOWERS_END_MAX, ending).await {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) => tracing::debug!(%error, "a server stops with its followers"),
-                Err(_) => tracing::debug!("a server that is to stop does not answer"),
-            }
+        match tokio::time::timeout(QUIET_MAX, self.quiet_down()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::debug!(%error, "a server stops in the middle of its work"),
+            Err(_) => tracing::debug!("a server that is to stop does not answer"),
         }
         self.process.stop(within).await
+    }
+
+    /// Ends what would hold a stop up.
+    async fn quiet_down(&self) -> Result<(), EngineError> {
+        const DOING: &str = "prepare a stop";
+        let has_standby = waits(self).await?;
+        if has_standby {
+            // A server that stops hears its standby no more, and waits for ever for the commits that wait for it. This returns once
+            // there are none.
+            self.run(DOING, "SET GLOBAL read_only = 1").await?;
+        }
+        // A MySQL with followers waits up to eight seconds for idle clients. Followers go on from where they are.
+        match self.flavour() {
+            Flavour::Mariadb => Ok(()),
+            Flavour::Mysql if has_standby => self.run(DOING, "SET GLOBAL offline_mode = ON").await,
+            Flavour::Mysql => {
+                self.end_connections(DOING, "command LIKE 'Binlog Dump%'")
+                    .await
+            }
+        }
     }
 
     /// The member's folder.

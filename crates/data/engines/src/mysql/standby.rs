@@ -20,7 +20,7 @@ use crate::folder::fnv1a;
 use crate::process::millis;
 
 /// What all accounts of standbys begin with.
-pub(super) const USER_PREFIX: &str = "rdsstandby_";
+const USER_PREFIX: &str = "rdsstandby_";
 /// How long a commit waits in all: ten years, in milliseconds.
 pub(super) const FOREVER_MS: &str = "315360000000";
 /// The most that MySQL takes: seven weeks. A writer that has lost its node for so long is long dead.
@@ -216,7 +216,7 @@ fn variables(server: &RunningMysql) -> (&'static str, &'static str) {
 }
 
 /// Whether every commit waits already.
-async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
+pub(super) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
     let (timeout, enabled) = variables(server);
     let asked = format!(
         "SELECT 'yes' FROM DUAL WHERE @@GLOBAL.{enabled} = 1 AND @@GLOBAL.{timeout} = {}",

@@ -40,6 +40,8 @@ const OF_MARIADB: Settings = &[
     ("rpl_semi_sync_master_timeout", FOREVER_MS),
     ("rpl_semi_sync_master_wait_no_slave", "ON"),
     ("rpl_semi_sync_master_wait_point", "AFTER_SYNC"),
+    // A standby that is promoted first tries to say goodbye to its primary, which may be paused. 0 would be for ever.
+    ("rpl_semi_sync_slave_kill_conn_timeout", "1"),
     // A follower that hears nothing for so long asks anew.
     ("slave_net_timeout", "10"),
     ("symbolic_links", "OFF"),
