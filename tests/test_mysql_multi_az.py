@@ -145,3 +145,22 @@ def test_an_instance_gets_and_gives_up_its_standby(region, rds, whole):
     until(lambda: len(region.members("single")) == 1, 30, "the standby is gone")
     single.ask("insert into kept values (3)")
     rds.api.delete_db_instance(DBInstanceIdentifier="single", SkipFinalSnapshot=True)
+
+
+def test_another_class_comes_by_a_hand_over(whole, rds, orders):
+    wait_in_sync(whole, NAME)
+    standby, before = zone_of(whole, NAME, "standby"), orders.one("select @@innodb_buffer_pool_size")
+    # Few writes: the hand-over waits until the standby has caught up.
+    with Ledger(orders, writers=1, pause=0.05) as ledger:
+        assert rds.modify(NAME, DBInstanceClass="db.t3.small")["AvailabilityZone"] == standby
+        ledger.wait_for_more()
+        ledger.check()
+    assert orders.one("select @@innodb_buffer_pool_size") > before
+
+
+def test_a_reboot_does_not_wait_for_commits_that_nobody_can_answer(rds, ledger):
+    rds.api.reboot_db_instance(DBInstanceIdentifier=NAME)
+    rds.wait_available(NAME)
+    ledger.wait_for_more()
+    # A server that hangs is killed after 30 s.
+    assert ledger.check().longest_silence_s < 29

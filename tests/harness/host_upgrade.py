@@ -35,3 +35,15 @@ def playing(folder, says):
     if told.stdout.strip() != next(iter(says.values())):
         pytest.skip(f"no right to mount: {told.stderr}")
     return words
+
+
+def beside(folder, program, says):
+    """A second installation in `folder`, whose server tells another version; returns the folder of its programs."""
+    programs = folder / "bin"
+    programs.mkdir(parents=True)
+    (folder / "lib").symlink_to(program.parents[1] / "lib")
+    for other in set(program.parent.iterdir()) - {program}:
+        (programs / other.name).symlink_to(other)
+    (programs / program.name).write_text(_WRAPPER.format(says=says, program=program, real=program))
+    (programs / program.name).chmod(0o755)
+    return programs

@@ -13,6 +13,7 @@ use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::server::Server;
 use crate::decide::member::{MemberFacts, UpstreamFacts};
+use crate::decide::renewal::{RenewalStep, decide_standby_renewal};
 use crate::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
 use crate::model::{EngineState, MemberReport, MemberState, Order, ParametersApplied, Role};
 use crate::parameters::falls_short;
@@ -24,7 +25,7 @@ impl Member {
         look: &Look,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        if self.restart_reader(look).await? {
+        if self.restart_reader(look).await? || self.renew_standby(look, facts).await? {
             return Ok(Progress::Done);
         }
         let server = match self.engine.as_ref().map(|engine| engine.server.clone()) {
@@ -77,6 +78,38 @@ impl Member {
             return Ok(Progress::Done);
         }
         self.watch_stream(look, facts, streaming).await
+    }
+
+    /// Has a standby take a new class or minor version. True when something was done.
+    async fn renew_standby(&mut self, look: &Look, facts: &MemberFacts) -> Result<bool, StepError> {
+        let instance = look.instance();
+        let Some(engine) = self
+            .engine
+            .as_ref()
+            .filter(|_| !facts.is_replica && facts.upstream.is_some())
+        else {
+            return Ok(false);
+        };
+        let settings = &instance.settings;
+        let is_outdated =
+            engine.class != settings.class || engine.version.is_outdated(&settings.engine_version);
+        let (order, node) = (instance.order.as_ref(), &self.host.config.node);
+        match decide_standby_renewal(&instance.topology, order, node, is_outdated) {
+            RenewalStep::Keep => return Ok(false),
+            RenewalStep::Restart => {
+                self.tell_state(EngineState::Starting, facts, None);
+                self.restart(None).await?;
+            }
+            RenewalStep::HandOver => {
+                look.change(&self.host, None, |now| {
+                    if now.order == instance.order && now.settings == *settings {
+                        now.order = Some(Order::HandOver);
+                    }
+                })
+                .await?;
+            }
+        }
+        Ok(true)
     }
 
     /// Restarts a reader of a Multi-AZ DB cluster when a user has ordered it.

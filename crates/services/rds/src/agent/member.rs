@@ -36,6 +36,8 @@ pub(crate) struct Engine {
     /// Digest of the parameters that it was last given.
     pub(crate) digest: String,
     pub(crate) version: TakenVersion,
+    /// The class that it was started with.
+    pub(crate) class: String,
     /// What it was last told of its audit plugin; none before it was told anything.
     pub(crate) audit: Option<Option<BTreeMap<String, String>>>,
     /// Whether its clients were told to read only, as the storage is used up.
@@ -55,6 +57,7 @@ impl Engine {
         leads: bool,
         digest: String,
         version: TakenVersion,
+        class: &str,
         fenced: bool,
         lease: &Lease,
     ) -> Engine {
@@ -65,6 +68,7 @@ impl Engine {
             leads,
             digest,
             version,
+            class: class.to_owned(),
             audit: None,
             reads_only: false,
             follows: None,

@@ -85,7 +85,8 @@ impl Member {
         let server = Server::Mysql(Arc::new(running));
         let digest = look.wanted()?.digest();
         let leads = follows.is_none();
-        let engine = Engine::new(server, leads, digest, version, start.fenced, lease);
+        let class = &look.instance().settings.class;
+        let engine = Engine::new(server, leads, digest, version, class, start.fenced, lease);
         if let Err(e) = engine.server.wait_ready(START_TIMEOUT).await {
             engine.server.process().kill().await;
             return Err(e.into());

@@ -19,7 +19,7 @@ use crate::agent::member::{Engine, Member, deadline};
 use crate::agent::server::Server;
 use crate::agent::versions::TakenVersion;
 use crate::catalogue::find_class;
-use crate::model::{EventCategory, Instance, MemberState, ParameterGroup, Role};
+use crate::model::{EventCategory, Instance, MemberState, Order, ParameterGroup, Role};
 use crate::parameters::{WantedParameters, host_memory_bytes};
 
 /// How long an engine may take to recover and accept connections.
@@ -149,7 +149,15 @@ impl Member {
         let until = start.fenced.then(|| deadline(*lease.watch().borrow()));
         let running = server.launch(config, until).await?;
         let server = Server::Postgres(Arc::new(running));
-        let mut engine = Engine::new(server, leads, digest, version, start.fenced, lease);
+        let mut engine = Engine::new(
+            server,
+            leads,
+            digest,
+            version,
+            &instance.settings.class,
+            start.fenced,
+            lease,
+        );
         engine.reads_only = self.data.is_used_up;
         if let Err(e) = engine.server.wait_ready(START_TIMEOUT).await {
             engine.server.process().kill().await;
@@ -210,6 +218,19 @@ impl Member {
         Ok(())
     }
 
+    /// A standby that does not start with a new class or version cannot take over: the primary restarts in place.
+    async fn give_up_renewal(&self, look: &Look) -> Result<(), StepError> {
+        if look.instance().order != Some(Order::RenewStandby) {
+            return Ok(());
+        }
+        look.change(&self.host, None, |instance| {
+            if instance.order == Some(Order::RenewStandby) {
+                instance.order = Some(Order::Reboot);
+            }
+        })
+        .await
+    }
+
     /// Whether what happens to this member happens to the instance.
     fn speaks_for(&self, look: &Look) -> bool {
         let topology = &look.instance().topology;
@@ -238,6 +259,9 @@ impl Member {
             .failed(wish(look.instance(), look.group.as_ref()));
         let is_final = matches!(error, StepError::Version(_)) || failing_for >= FAILED_AFTER;
         let is_full = matches!(error, StepError::Engine(EngineError::NoSpace { .. }));
+        if is_final && let Err(e) = self.give_up_renewal(&look).await {
+            tracing::debug!(error = %e, "a change waits for a standby that does not start");
+        }
         if !is_final || is_full || !self.speaks_for(&look) {
             return;
         }

@@ -18,7 +18,7 @@ use crate::agent::member::Member;
 use crate::agent::server::Server;
 use crate::agent::settings::application_name;
 use crate::decide::sync::{CAUGHT_UP_BYTES, SyncFacts, SyncStep, decide_sync};
-use crate::model::Topology;
+use crate::model::{Order, Topology};
 
 /// Longest time that the barrier may take.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -141,7 +141,7 @@ impl Member {
             if admit_standby(server, &standby_user(&copy), &subject).await? {
                 return Ok(true);
             }
-            if state.connected {
+            if state.connected && look.instance().order != Some(Order::RenewStandby) {
                 listen_to_standby(server).await?;
             }
         }
@@ -165,7 +165,9 @@ impl Member {
             in_sync: topology.in_sync,
             declared: self.sync.declared,
             waits: self.sync.waits_for.is_some(),
-            wanted: look.wants_standby() && standby.is_some(),
+            wanted: look.wants_standby()
+                && look.instance().order != Some(Order::RenewStandby)
+                && standby.is_some(),
             caught_up: seen.is_near,
             lost: waits_for_another || self.sync.silent_for(now) >= self.host.config.standby_loss,
         };
@@ -242,6 +244,11 @@ impl Member {
             (
                 "The standby is in sync",
                 crate::model::EventCategory::Recovery,
+            )
+        } else if look.instance().order == Some(Order::RenewStandby) {
+            (
+                "The standby restarts with the new class or version: the primary goes on without it",
+                crate::model::EventCategory::Maintenance,
             )
         } else {
             (

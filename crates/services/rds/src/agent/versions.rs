@@ -38,6 +38,11 @@ impl TakenVersion {
         differs.then_some(self.runs.as_str())
     }
 
+    /// Whether a record asks for another version since the start.
+    pub fn is_outdated(&self, record: &str) -> bool {
+        record != self.recorded && record != self.runs
+    }
+
     /// Whether a record asks for a version that can run the same data.
     pub fn is_of_series(&self, record: &str) -> bool {
         let series = |version| series_of(Program::of_version(version), program_version(version));

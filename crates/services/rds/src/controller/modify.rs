@@ -6,9 +6,11 @@ use quorate_control::{Endpoint, Plan, Stored, Txn};
 use crate::clusters::model::MemberName;
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::member_endpoint_id;
+use crate::controller::patch::{awaits_replica, plan_replica_patch};
 use crate::controller::plan::{change, closed_endpoint};
 use crate::controller::upgrade::{begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade};
 use crate::controller::world::World;
+use crate::decide::renewal::decide_renewal;
 use crate::model::{Desired, EventCategory, Instance, Order, PendingChanges, Status};
 
 /// The next change of a modification: taking it on, or ordering the restart that it needs.
@@ -24,7 +26,9 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
     if instance.upgrade.is_some() {
         return plan_upgrade(world, stored);
     }
-    if in_hand && instance.parameters_applied.pending_reboot && instance.order.is_none() {
+    // A primary that has just taken over has not yet said what it runs with.
+    let is_settled = instance.order.is_none() && instance.topology.is_serving();
+    if in_hand && is_settled && instance.parameters_applied.pending_reboot {
         let mut record = instance.clone();
         record.order = Some(Order::Reboot);
         return Some(change(
@@ -60,6 +64,10 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
     if password_only || password_first {
         return Some(take_password(world, stored));
     }
+    let of_replica = plan_replica_patch(world, stored);
+    if of_replica.is_some() || awaits_replica(world, stored) {
+        return of_replica;
+    }
     Some(plan_refusal(world, stored).unwrap_or_else(|| take_all(world, stored)))
 }
 
@@ -92,7 +100,13 @@ fn take_all(world: &World, stored: &Stored<Instance>) -> Plan {
     };
     // Another class or version is another way to start the engine, whatever the parameters say.
     if pending.class.is_some() || pending.engine_version.is_some() {
-        record.order = Some(Order::Reboot);
+        // A major upgrade makes the standby anew.
+        let is_major = record.upgrade.is_some();
+        record.order = Some(if is_major {
+            Order::Reboot
+        } else {
+            decide_renewal(&stored.record)
+        });
     }
     if pending.engine_version.is_some() {
         settings.version_asked = None;

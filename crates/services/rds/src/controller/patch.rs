@@ -2,10 +2,11 @@
 
 use quorate_control::{Plan, Stored};
 
+use crate::catalogue::{program_version, series_of, version_key};
 use crate::controller::plan::change;
 use crate::controller::world::World;
 use crate::decide::patch::{is_patched_now, newer_version};
-use crate::model::{EventCategory, Host, Instance};
+use crate::model::{EventCategory, Host, Instance, Status};
 
 /// Has an instance take the newest minor version of its hosts, when that is due.
 pub(super) fn plan_patch(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
@@ -18,17 +19,59 @@ pub(super) fn plan_patch(world: &World, stored: &Stored<Instance>) -> Option<Pla
     let version = newer_version(instance, &hosts?)?;
     let message =
         format!("The DB instance is upgraded to minor version {version} in its maintenance window");
-    let mut record = instance.clone();
+    Some(order_patch(world, stored, version, &message))
+}
+
+/// Has a read replica take the minor version that its source is about to take, if it can: an older server may not read a newer
+/// one's log.
+pub(super) fn plan_replica_patch(world: &World, source: &Stored<Instance>) -> Option<Plan> {
+    let version = source.record.pending.engine_version.as_ref()?;
+    let replica = world.replicas(&source.id).find(|Stored { record, .. }| {
+        let (program, present) = (record.program(), &record.settings.engine_version);
+        let (wanted, runs) = (program_version(version), program_version(present));
+        let has_it = |node| {
+            world
+                .host(node)
+                .is_some_and(|host| host.has(program.name(), wanted))
+        };
+        record.status == Status::Available
+            && record.pending.is_empty()
+            && series_of(program, wanted) == series_of(program, runs)
+            && version_key(wanted) > version_key(runs)
+            && record.topology.members.keys().all(has_it)
+    })?;
+    let message =
+        format!("The read replica is upgraded to minor version {version} before its source");
+    Some(order_patch(world, replica, version.clone(), &message))
+}
+
+/// Whether a read replica is still taking the version that its source is to take. One whose node is away holds nothing up.
+pub(super) fn awaits_replica(world: &World, source: &Stored<Instance>) -> bool {
+    let Some(version) = &source.record.pending.engine_version else {
+        return false;
+    };
+    world.replicas(&source.id).any(|Stored { record, .. }| {
+        let takes_it = match record.status {
+            Status::Available => {
+                record.pending.apply_now && record.pending.engine_version.as_ref() == Some(version)
+            }
+            status => status == Status::Upgrading && record.settings.engine_version == *version,
+        };
+        takes_it
+            && record
+                .topology
+                .members
+                .keys()
+                .all(|node| world.roster.is_alive(node))
+    })
+}
+
+fn order_patch(world: &World, stored: &Stored<Instance>, version: String, message: &str) -> Plan {
+    let mut record = stored.record.clone();
     record.pending.engine_version = Some(version);
     record.pending.apply_now = true;
-    let told = [(message.as_str(), EventCategory::Maintenance)];
-    Some(change(
-        world,
-        stored,
-        &record,
-        &told,
-        "a newer minor version",
-    ))
+    let told = [(message, EventCategory::Maintenance)];
+    change(world, stored, &record, &told, "a newer minor version")
 }
 
 #[cfg(test)]

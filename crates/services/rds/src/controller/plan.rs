@@ -21,6 +21,9 @@ use crate::model::{Desired, EventCategory, Instance, MemberState, Order, Status}
 use crate::parameters::parameters_in_force;
 use crate::secrets::Secret;
 
+/// How far a standby may be behind when it takes over by plan. MySQL tells whole seconds.
+const HAND_OVER_LAG_MS: u64 = 1_000;
+
 type Told<'a> = (&'a str, EventCategory);
 
 /// The first change that is due to an instance, if any is.
@@ -111,7 +114,7 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         order: instance
             .order
             .as_ref()
-            .filter(|_| !awaits_exchange(instance)),
+            .filter(|_| !awaits_exchange(instance) && !awaits_replay(world, instance)),
         primary_alive: world.roster.is_alive(primary),
         standby_alive: topology
             .standby()
@@ -138,7 +141,10 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         FailoverDecision::Promote { to, reason } => {
             let mut record = instance.clone();
             record.topology.promote(&to, reason, world.now);
-            if record.order == Some(Order::RebootWithFailover) {
+            if matches!(
+                record.order,
+                Some(Order::RebootWithFailover | Order::HandOver)
+            ) {
                 record.order = None;
             }
             if let Some(form) = &mut record.cluster {
@@ -198,6 +204,16 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
             Some(change(world, stored, &record, &told, message))
         }
     }
+}
+
+/// Whether a hand-over had better wait: clients would stand still while the standby applies what it has received.
+fn awaits_replay(world: &World, instance: &Instance) -> bool {
+    let standby = instance
+        .topology
+        .standby()
+        .filter(|_| instance.order == Some(Order::HandOver));
+    let report = standby.and_then(|(node, _)| world.report(node, &instance.resource_id));
+    report.is_some_and(|report| !report.streaming || report.lag_ms > Some(HAND_OVER_LAG_MS))
 }
 
 /// What is not reported counts against a change of primary.

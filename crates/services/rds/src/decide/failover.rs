@@ -71,6 +71,8 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         Some("the primary's zone does not answer")
     } else if matches!(order, Some(Order::RebootWithFailover)) {
         Some("a user asked for it")
+    } else if matches!(order, Some(Order::HandOver)) {
+        Some("the standby runs with the new class or version")
     } else if *only_standby_has_room && topology.is_serving() {
         Some("the primary has no storage left")
     } else if *only_standby_stays && topology.is_serving() {

@@ -9,6 +9,7 @@ pub mod lifecycle;
 pub mod member;
 pub mod patch;
 pub mod placement;
+pub mod renewal;
 pub mod second;
 pub mod storage;
 pub mod stream;

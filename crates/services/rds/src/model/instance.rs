@@ -135,6 +135,10 @@ pub enum Order {
     RebootWithFailover,
     /// `PromoteReadReplica`: becomes an independent, writable instance.
     Promote,
+    /// Another class or minor version: the standby restarts with it, while the primary goes on alone.
+    RenewStandby,
+    /// The standby has restarted: it takes over once it is in sync again.
+    HandOver,
 }
 
 /// Whether engines should run.

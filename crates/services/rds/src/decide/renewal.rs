@@ -1,0 +1,97 @@
+//! How an instance's engines come to run with another class or minor version.
+//!
+//! ```text
+//! RenewStandby --the primary goes on alone, the standby restarts--> HandOver --in sync again--> failover; the old primary restarts
+//! ```
+
+use quorate_base::NodeId;
+
+use crate::catalogue::{Program, find_class};
+use crate::model::{Instance, Order, Status, Topology};
+
+/// The order that begins it, for an instance whose pending changes are due.
+#[must_use]
+pub fn decide_renewal(instance: &Instance) -> Order {
+    let (settings, pending) = (&instance.settings, &instance.pending);
+    let memory = |class: &str| find_class(class).map(|class| class.memory_bytes);
+    // A standby of PostgreSQL cannot run with fewer connections than its primary has.
+    let shrinks = instance.program() == Program::Postgres
+        && pending
+            .class
+            .as_ref()
+            .is_some_and(|class| memory(class) < memory(&settings.class));
+    let has_standby = instance.topology.in_sync && pending.multi_az.unwrap_or(settings.multi_az);
+    if has_standby && instance.status == Status::Available && !shrinks {
+        Order::RenewStandby
+    } else {
+        Order::Reboot
+    }
+}
+
+/// What a standby's agent does for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RenewalStep {
+    /// Nothing.
+    Keep,
+    /// Start the engine again.
+    Restart,
+    /// Say that the standby can take over.
+    HandOver,
+}
+
+/// Decides for the standby on `node`, whose engine may have been started with another class or version than the instance has.
+#[must_use]
+pub fn decide_standby_renewal(
+    topology: &Topology,
+    order: Option<&Order>,
+    node: &NodeId,
+    is_outdated: bool,
+) -> RenewalStep {
+    let is_first = topology
+        .standby()
+        .is_some_and(|(standby, _)| standby == node);
+    match (order == Some(&Order::RenewStandby), is_first, is_outdated) {
+        // The readers of a cluster restart one after the other.
+        (true, false, _) => RenewalStep::Keep,
+        (true, true, false) => RenewalStep::HandOver,
+        (_, _, true) if !topology.is_promotable(node) => RenewalStep::Restart,
+        _ => RenewalStep::Keep,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_base::UnixMillis;
+
+    use super::RenewalStep::{HandOver, Keep, Restart};
+    use super::*;
+
+    #[test]
+    fn a_standby_restarts_once_no_commit_waits_for_it_and_the_second_one_after_it() {
+        let [a, b, c]: [NodeId; 3] =
+            ["a", "b", "c"].map(|zone| format!("us-east-1{zone}-1").parse().unwrap());
+        let mut topology = Topology {
+            primary: Some(a.clone()),
+            second: Some(c.clone()),
+            ..Topology::default()
+        };
+        for node in [&a, &b, &c] {
+            topology.place(node, UnixMillis(0));
+        }
+        for (in_sync, order, node, is_outdated, step) in [
+            (true, Order::RenewStandby, &b, true, Keep),
+            (false, Order::RenewStandby, &b, true, Restart),
+            (false, Order::RenewStandby, &c, true, Keep),
+            (false, Order::RenewStandby, &b, false, HandOver),
+            (true, Order::HandOver, &c, true, Restart),
+            (false, Order::HandOver, &b, false, Keep),
+        ] {
+            topology.in_sync = in_sync;
+            assert_eq!(
+                decide_standby_renewal(&topology, Some(&order), node, is_outdated),
+                step,
+                "{order:?} {node}"
+            );
+        }
+    }
+}
