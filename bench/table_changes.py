@@ -18,7 +18,9 @@ def streams(args: argparse.Namespace, ours: Any) -> None:
 
     def rate(view: str | None, connections: int) -> float:
         if view:
-            ours.api.update_table(TableName="bench", StreamSpecification={"StreamEnabled": True, "StreamViewType": view})
+            ours.api.update_table(
+                TableName="bench", StreamSpecification={"StreamEnabled": True, "StreamViewType": view}
+            )
         found = float(ours.load(args, "put", connections)["per_second"])
         if view:
             ours.api.update_table(TableName="bench", StreamSpecification={"StreamEnabled": False})

@@ -9,20 +9,20 @@ import botocore.exceptions
 from .dynamodb import dynamodb
 from .poll import until
 
-CLIENTS, ACCOUNTS = 3, 8
+ACCOUNTS = 8
 
 
 class Payments:
     """Each transaction also puts a receipt, which says what it has moved."""
 
-    def __init__(self, region, table):
-        self.api, self.table = dynamodb(region), table
+    def __init__(self, region, table, clients=3):
+        self.api, self.table, self.count = dynamodb(region), table, clients
         self.begun, self.acknowledged = [], []
         self.stop = threading.Event()
 
     def __enter__(self):
-        self.pool = ThreadPoolExecutor(CLIENTS)
-        self.clients = [self.pool.submit(self.work, number) for number in range(CLIENTS)]
+        self.pool = ThreadPoolExecutor(self.count)
+        self.clients = [self.pool.submit(self.work, number) for number in range(self.count)]
         return self
 
     def __exit__(self, *_):

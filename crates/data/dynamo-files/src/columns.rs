@@ -78,6 +78,12 @@ impl<R: Read> Rows<R> {
                 columns[at] = key.clone();
             }
         }
+        if !names.is_empty() && !self.typed.iter().any(|key| columns.contains(key)) {
+            let why = format!(
+                "its header names no key of the table; check Delimiter and HeaderList. It reads {names:?}"
+            );
+            return Err(io::Error::other(why));
+        }
         Ok(columns)
     }
 }

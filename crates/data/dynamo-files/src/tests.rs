@@ -45,6 +45,11 @@ fn a_spreadsheets_file_is_read() {
 }
 
 #[test]
+fn another_delimiter_is_one_mistake() {
+    assert_eq!(read(&CSV, "id;note\n1;a\n2;b\n"), [(1, None)]);
+}
+
+#[test]
 fn a_line_that_is_no_item_costs_no_other() {
     let one = || item(r#"{"id":{"N":"1"}}"#);
     for (format, good) in [

@@ -1,0 +1,34 @@
+"""What earlier versions stored of streams and of tables' backups opens whole, and what has grown too old in it goes.
+
+`stored/tables-2` is the data folder of a region that was stopped more than 35 days ago. Its table `kept` has a stream, and
+point-in-time recovery with two bases. It got the item `a`, a backup, then `b` and `c`. A deleted table has left a system backup.
+"""
+
+from pathlib import Path
+
+from harness.dynamodb import dynamodb, eventually, items_of, wait_active
+from harness.files import files_below
+from harness.poll import until
+from harness.streams import StreamReader
+
+CENTURY_MS = 100 * 365 * 86_400_000
+
+
+def test_streams_and_backups_are_there_and_old_ones_go(make_region):
+    region = make_region(dynamodb_stream_retention_ms=CENTURY_MS)
+    region.unpack(Path(__file__).parent / "stored/tables-2.tar.zst")
+    archive = region.data / "archive/dynamodb"
+    (second_base,) = archive.glob("*/*/base/2")
+    assert files_below(second_base.with_name("1")) and len(list(archive.iterdir())) == 2
+    region.start()
+    api = dynamodb(region)
+    records = StreamReader(region, wait_active(api, "kept")["LatestStreamArn"]).read()
+    assert [record["dynamodb"]["NewImage"]["pk"]["S"] for record in records] == list("abc")
+    until(lambda: not files_below(second_base.with_name("1")), 60, "the first base is removed")
+    eventually(lambda: sum(bool(files_below(table)) for table in archive.iterdir()), 1, "tables with backups")
+    (backup,) = api.list_backups(BackupType="ALL")["BackupSummaries"]
+    api.restore_table_from_backup(TargetTableName="early", BackupArn=backup["BackupArn"])
+    api.restore_table_to_point_in_time(SourceTableName="kept", TargetTableName="late", UseLatestRestorableTime=True)
+    for name, keys in (("early", "a"), ("late", "abc")):
+        wait_active(api, name)
+        assert items_of(api, name).keys() == set(keys)
