@@ -29,9 +29,13 @@ build: ## Build the program as the tests run it.
 # Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
+# Roots wait for downloads, and the last crates leave a processor idle: they are made side by side.
 test: install tidy $(VENV)/ready ## Install what is missing, then run every check and test.
-	@$(LINTED) $(MAKE) --no-print-directory unit build BUILT='--workspace --all-targets'
-	@$(MAKE) --no-print-directory applications roots driven
+	@$(MAKE) --no-print-directory roots applications & beside=$$!; \
+		$(LINTED) $(MAKE) --no-print-directory build BUILT='--workspace --all-targets'; built=$$?; \
+		wait $$beside && exit $$built
+	@$(LINTED) $(MAKE) --no-print-directory unit
+	@$(MAKE) --no-print-directory driven
 
 install:
 	@scripts/install test

@@ -19,9 +19,9 @@ from harness.dynamodb import (
     wait_gone,
 )
 from harness.files import files_below
+from harness.payments import Payments, receipts_of
 from harness.poll import until
 from harness.streams import stream_of
-from harness.payments import Payments, receipts_of
 
 WITHIN_S = 90
 

@@ -7,9 +7,9 @@ import pytest
 from harness import faults
 from harness.aws import command_line, error_of
 from harness.dynamodb import dynamodb, items_of, make_table, moment, put, wait_active
+from harness.payments import Payments, receipts_of
 from harness.poll import until
 from harness.streams import StreamReader, stream_of
-from harness.payments import Payments, receipts_of
 
 OFF = {"StreamSpecification": {"StreamEnabled": False}}
 

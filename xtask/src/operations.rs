@@ -22,7 +22,7 @@ const SERVICES: [(&str, &[&str]); 5] = [
         &[
             "crates/services/dynamodb/src/api/items/mod.rs",
             "crates/services/dynamodb/src/api/partiql/mod.rs",
-            "crates/services/dynamodb/src/api/tables/mod.rs",
+            "crates/services/dynamodb/src/api/tables/dispatch.rs",
         ],
     ),
     (

@@ -4,6 +4,7 @@
 //! then billing and throughput, then indexes. All of it is pure; what comes out is the record as it is to be, which the
 //! controller moves on.
 
+mod answer;
 mod billing;
 mod combination;
 mod index;
@@ -20,7 +21,7 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::api::tables::update::request::Request;
-use crate::model::{Billing, TableRecord, TableStatus, Throughput};
+use crate::model::{TableRecord, TableStatus};
 
 /// `UpdateTable`.
 pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
@@ -42,7 +43,7 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
             let txn = Txn::new().replace(&read, &record);
             context.catalog().commit(txn).await?;
         }
-        Ok::<_, Attempt>(answered(record, &read.record))
+        Ok::<_, Attempt>(answer::answered(record, &read.record))
     })
     .await?;
     if request.stream.is_some() {
@@ -51,25 +52,6 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     }
     let table = table_description(context, name, &record);
     Ok(json!({ "TableDescription": table }))
-}
-
-/// The table as the answer shows it: provisioned units are those that still hold, the new ones show once it is `ACTIVE`.
-/// Source: the example of UpdateTable in the API reference.
-fn answered(mut record: TableRecord, before: &TableRecord) -> TableRecord {
-    if (before.billing, record.billing) != (Billing::Provisioned, Billing::Provisioned) {
-        return record;
-    }
-    let keep = |shown: &mut Throughput, held: &Throughput| {
-        shown.read = held.read;
-        shown.write = held.write;
-    };
-    keep(&mut record.throughput, &before.throughput);
-    for index in &mut record.global_indexes {
-        if let Some(held) = before.global_index(&index.name) {
-            keep(&mut index.throughput, &held.throughput);
-        }
-    }
-    record
 }
 
 /// A change of one table.

@@ -1,0 +1,95 @@
+//! Which operation about tables a request asks for.
+
+use bytes::Bytes;
+use serde_json::Value;
+
+use crate::api::constraints::Body;
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::tables::backups::transfer::{EXPORTS, IMPORTS};
+use crate::api::tables::backups::{asked, continuous, export, import, restore};
+use crate::api::tables::{create, delete, information, policy, read, tags, ttl, update};
+
+/// Runs a table operation; `None` when the name is none of them.
+pub(crate) async fn dispatch(
+    operation: &str,
+    context: &Context<'_>,
+    body: &Bytes,
+) -> Option<Result<Vec<u8>, ApiError>> {
+    if !OPERATIONS.contains(&operation) {
+        return None;
+    }
+    // Boxed, so that requests for items do not carry room for these.
+    Some(Box::pin(run(operation, context, body)).await)
+}
+
+/// The operations that `run` knows. The name is looked at before the body, which may be somebody else's and large.
+const OPERATIONS: &[&str] = &[
+    "CreateTable",
+    "DescribeTable",
+    "ListTables",
+    "UpdateTable",
+    "DeleteTable",
+    "TagResource",
+    "UntagResource",
+    "ListTagsOfResource",
+    "UpdateTimeToLive",
+    "DescribeTimeToLive",
+    "PutResourcePolicy",
+    "GetResourcePolicy",
+    "DeleteResourcePolicy",
+    "DescribeLimits",
+    "DescribeEndpoints",
+    "DescribeContinuousBackups",
+    "UpdateContinuousBackups",
+    "CreateBackup",
+    "DescribeBackup",
+    "ListBackups",
+    "DeleteBackup",
+    "RestoreTableFromBackup",
+    "RestoreTableToPointInTime",
+    "ExportTableToPointInTime",
+    "DescribeExport",
+    "ListExports",
+    "ImportTable",
+    "DescribeImport",
+    "ListImports",
+];
+
+async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
+    let body = Body::parse(bytes)?;
+    let fields = body.fields();
+    let answer = match operation {
+        "CreateTable" => create::create(context, &body).await,
+        "DescribeTable" => read::describe(context, &body).await,
+        "ListTables" => read::list(context, &body).await,
+        "UpdateTable" => update::update(context, &body).await,
+        "DeleteTable" => delete::delete(context, &body).await,
+        "TagResource" => tags::tag(context, &body).await,
+        "UntagResource" => tags::untag(context, &body).await,
+        "ListTagsOfResource" => tags::list(context, &body).await,
+        "UpdateTimeToLive" => ttl::update(context, &body).await,
+        "DescribeTimeToLive" => ttl::describe(context, &body).await,
+        "PutResourcePolicy" => policy::put(context, &body).await,
+        "GetResourcePolicy" => policy::get(context, &body).await,
+        "DeleteResourcePolicy" => policy::delete(context, &body).await,
+        "DescribeLimits" => Ok(information::limits()),
+        "DescribeEndpoints" => Ok(information::endpoints(context)),
+        "DescribeContinuousBackups" => continuous::describe(context, &body).await,
+        "UpdateContinuousBackups" => continuous::update(context, &body).await,
+        "CreateBackup" => asked::create(context, &fields).await,
+        "DescribeBackup" => asked::describe(context, &fields).await,
+        "ListBackups" => asked::list(context, &fields).await,
+        "DeleteBackup" => asked::delete(context, &fields).await,
+        "RestoreTableFromBackup" => restore::from_backup(context, &fields).await,
+        "RestoreTableToPointInTime" => restore::to_point_in_time(context, &fields).await,
+        "ExportTableToPointInTime" => export::export(context, &fields, bytes).await,
+        "DescribeExport" => EXPORTS.describe(context, &fields).await,
+        "ListExports" => EXPORTS.list(context, &fields).await,
+        "ImportTable" => import::import(context, &fields, bytes).await,
+        "DescribeImport" => IMPORTS.describe(context, &fields).await,
+        "ListImports" => IMPORTS.list(context, &fields).await,
+        _ => Err(ApiError::unknown_operation()),
+    };
+    answer.map(|answer: Value| answer.to_string().into_bytes())
+}

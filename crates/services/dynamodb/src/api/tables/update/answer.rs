@@ -1,0 +1,22 @@
+//! What `UpdateTable` tells of a table whose change has only begun.
+
+use crate::model::{Billing, TableRecord, Throughput};
+
+/// The table as the answer shows it: provisioned units are those that still hold, the new ones show once it is `ACTIVE`.
+/// Source: the example of UpdateTable in the API reference.
+pub(super) fn answered(mut record: TableRecord, before: &TableRecord) -> TableRecord {
+    if (before.billing, record.billing) != (Billing::Provisioned, Billing::Provisioned) {
+        return record;
+    }
+    let keep = |shown: &mut Throughput, held: &Throughput| {
+        shown.read = held.read;
+        shown.write = held.write;
+    };
+    keep(&mut record.throughput, &before.throughput);
+    for index in &mut record.global_indexes {
+        if let Some(held) = before.global_index(&index.name) {
+            keep(&mut index.throughput, &held.throughput);
+        }
+    }
+    record
+}
