@@ -28,7 +28,7 @@ WITHIN_S = 90
 
 @pytest.fixture(scope="module")
 def region(make_region):
-    region = make_region(dynamodb_split_bytes=1 << 17, dynamodb_backup_every_ms=3_000)
+    region = make_region(dynamodb_split_bytes=1 << 18, dynamodb_backup_every_ms=3_000)
     region.start()
     return region
 

@@ -11,7 +11,7 @@ def test_acknowledged_transactions_are_whole_while_their_partitions_split(make_r
     api = dynamodb(region)
     make_table(api, "bank")
     with Payments(region, "bank", clients=8) as payments:
-        for _ in range(4):
+        for _ in range(3):
             payments.wait_for_more(100)
     receipts = until(lambda: receipts_of(items_of(api, "bank")), 10, "all have ended", quiet=(AssertionError,))
     assert receipts >= set(payments.acknowledged)

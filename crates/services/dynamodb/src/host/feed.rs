@@ -3,6 +3,7 @@
 //! Invariant: entries arrive at each index partition in their order, and leave the outbox only after they have arrived.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -19,14 +20,20 @@ use crate::routing::{Destination, PartitionCalls, RouteError};
 const ENTRIES_MAX: usize = 500;
 /// Bytes of one batch.
 const BATCH_BYTES_MAX: usize = 4 << 20;
+/// After so long other duties have their turn: under steady writes the outbox is never empty, and nothing would split or expire.
+const TURN: Duration = Duration::from_secs(2);
 
-/// Sends what is in the outbox, until it is empty. What comes while the log agrees that earlier entries are gone is not
-/// kept waiting for that.
+/// Sends what is in the outbox, and what follows until it is empty or its turn is over. What comes while the log agrees that
+/// earlier entries are gone is not kept waiting for that.
 pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<(), DutyError> {
     replica.lead().await?;
+    let (began, due) = (Instant::now(), replica.partition.outbox_last());
     let (mut sent, mut trimmed) = (0, 0);
     let mut trimming: Option<JoinHandle<Result<Settled, Refusal>>> = None;
     loop {
+        if trimming.is_none() && trimmed >= due && began.elapsed() > TURN {
+            return Ok(());
+        }
         let applied = replica.group.applied_index();
         let entries = next(replica, sent + 1)?;
         let last = entries.last().map(|entry| entry.sequence);
