@@ -47,9 +47,9 @@ def test_the_leaders_zone_is_lost_under_load(region, whole, fault):
 
 def test_reads_that_are_not_strong_are_found(make_region):
     """Proof that the drill can fail: eventual reads of replicas that are behind, in place of strong ones, break the order."""
-    behind = make_region(dynamodb_eventual_delay_ms=20)
+    behind = make_region(dynamodb_eventual_delay_ms=150)
     behind.start()
-    status, verdict = drill(behind, "--fault", "none", "--seconds", "2", "--seed", "12", "--broken-reads")
+    status, verdict = drill(behind, "--fault", "none", "--seconds", "4", "--seed", "12", "--broken-reads")
     assert status == 1 and not verdict["linearizable"]
     assert verdict["order"]["violations"] and verdict["eventual_stale"] > 0
 

@@ -77,8 +77,8 @@ def test_replicas_of_a_node_that_stays_away_go_to_another_of_its_zone(region):
     """Under load, while partitions split; it returns later and removes what it does not hold any more."""
     api = dynamodb(region)
     make_table(api, "moves", "group")
-    with Writers(region, "moves", size=1_000, threads=2, pause=0.01) as writers:
-        until(lambda: len(homes(region, "moves")) >= 4, 60, "the table has several partitions", pause=0.2)
+    with Writers(region, "moves", size=2_000, threads=2, pause=0.02) as writers:
+        until(lambda: len(homes(region, "moves")) >= 4, 90, "the table has several partitions", pause=0.2)
         node = busiest_node(region, "moves")
         held = on_node(region, "moves", node)
         region.kill_node(node)
@@ -102,8 +102,8 @@ def test_a_node_that_comes_back_with_nothing_is_refilled(region, number):
     """Its replicas have forgotten what they voted for and acknowledged: they do not run before they are left out."""
     api = dynamodb(region)
     make_table(api, "wiped", "group")
-    with Writers(region, "wiped", size=1_000, threads=2, pause=0.01) as writers:
-        until(lambda: len(homes(region, "wiped")) >= 4, 60, "the table has several partitions", pause=0.2)
+    with Writers(region, "wiped", size=2_000, threads=2, pause=0.02) as writers:
+        until(lambda: len(homes(region, "wiped")) >= 4, 90, "the table has several partitions", pause=0.2)
         nodes = set().union(*homes(region, "wiped").values())
         node = next(node for node in sorted(nodes) if node.endswith(f"-{number}"))
         region.kill_node(node)

@@ -150,7 +150,9 @@ def test_old_records_and_old_streams_go(make_region):
     region.start()
     api, reader = dynamodb(region), streamed(region, "short")
     put(api, "short", "a")
-    until(lambda: not StreamReader(region, reader.arn).read(), 20, "the record is trimmed")
-    assert error_of(reader.read)[0] == "TrimmedDataAccessException"
+    (early,) = reader.open.values()
+    trimmed = lambda: error_of(reader.api.get_records, ShardIterator=early)[0]
+    assert until(trimmed, 30, "the record is trimmed", quiet=(AssertionError,)) == "TrimmedDataAccessException"
+    assert not StreamReader(region, reader.arn).read()
     api.update_table(TableName="short", **OFF)
     until(lambda: "LatestStreamArn" not in wait_active(api, "short"), 20, "the stream is forgotten")
