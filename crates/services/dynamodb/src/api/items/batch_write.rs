@@ -172,9 +172,7 @@ async fn write_all(
             }
             Ok(Answer::NotWritten(e)) => return Err(refused_write(e, false)),
             Ok(_) => {
-                return Err(ApiError::internal(
-                    "The partition answered another question",
-                ));
+                return Err(RouteError::unexpected().into());
             }
             Err(e) => return Err(e.into()),
         }

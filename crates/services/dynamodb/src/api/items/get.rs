@@ -16,7 +16,7 @@ use crate::api::items::input::{GetInput, Names, read};
 use crate::api::items::{admission, checks, target};
 use crate::messages::{Answer, Freshness, Op};
 use crate::model::IndexNumber;
-use crate::routing::Position;
+use crate::routing::{Position, RouteError};
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -84,9 +84,7 @@ pub(crate) async fn fetch(
     };
     match context.region.calls.read(&to.into(), freshness, op).await? {
         Answer::Item { item, bytes, .. } => Ok((item, bytes)),
-        _ => Err(ApiError::internal(
-            "The partition answered another question",
-        )),
+        _ => Err(RouteError::unexpected().into()),
     }
 }
 

@@ -24,7 +24,7 @@ use crate::api::items::input::{GetInput, TransactGetInput, TransactGetItemInput,
 use crate::api::items::{admission, checks, target};
 use crate::messages::{Answer, Freshness, Op};
 use crate::model::IndexNumber;
-use crate::routing::Position;
+use crate::routing::{Position, RouteError};
 
 /// Rounds of reads: each one after the second was made because an item changed meanwhile.
 const ROUNDS_MAX: usize = 8;
@@ -226,9 +226,7 @@ async fn read_all(context: &Context<'_>, wanted: &[Wanted]) -> Result<Vec<Found>
             version,
         } = answer?
         else {
-            return Err(ApiError::internal(
-                "The partition answered another question",
-            ));
+            return Err(RouteError::unexpected().into());
         };
         found[place] = Some(Found {
             item,

@@ -18,6 +18,7 @@ use crate::api::items::input::{WriteInput, read};
 use crate::api::items::{admission, checks, legacy, target};
 use crate::messages::{Answer, Op};
 use crate::model::{IndexNumber, TableRecord};
+use crate::routing::RouteError;
 
 /// The three writes of one item, and the check that transactions have beside them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,9 +89,7 @@ async fn write_item(context: &Context<'_>, bytes: &Bytes, verb: Verb) -> Result<
         Answer::Wrote(answer) => *answer,
         Answer::NotWritten(e) => return Err(refused_write(e, show_old)),
         _ => {
-            return Err(ApiError::internal(
-                "The partition answered another question",
-            ));
+            return Err(RouteError::unexpected().into());
         }
     };
     let consumed = consumed(record, &answer);

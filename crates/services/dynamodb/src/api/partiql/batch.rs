@@ -330,9 +330,7 @@ fn finish(
             let item = item.map(|item| item_value(&select.project(&item)));
             Ok((item, Consumed::of_table(units)))
         }
-        (Ready::Read { .. }, _) => Err(ApiError::internal(
-            "The partition answered another question",
-        )),
+        (Ready::Read { .. }, _) => Err(RouteError::unexpected().into()),
         (
             Ready::Write {
                 write,

@@ -13,7 +13,7 @@ use crate::api::items::target;
 use crate::api::items::write::check_against;
 use crate::api::partiql::call::Call;
 use crate::messages::{Answer, NotWritten, Op};
-use crate::routing::{Position, TableRoute};
+use crate::routing::{Position, RouteError, TableRoute};
 
 /// A write that a statement asks for, checked against its table.
 #[derive(Clone)]
@@ -88,9 +88,7 @@ impl Write {
                 Err(ApiError::dynamodb("DuplicateItemException", DUPLICATE))
             }
             Answer::NotWritten(e) => Err(refused_write(e, show_old)),
-            _ => Err(ApiError::internal(
-                "The partition answered another question",
-            )),
+            _ => Err(RouteError::unexpected().into()),
         }
     }
 

@@ -154,7 +154,7 @@ async fn a_policy_is_kept_with_its_revision() {
 }
 
 #[tokio::test]
-async fn the_region_tells_its_limits_and_that_it_has_no_backups() {
+async fn the_region_tells_its_limits_and_that_backups_need_an_archive() {
     let world = World::new();
     world.table(simple(json!({}))).await;
     assert_eq!(
