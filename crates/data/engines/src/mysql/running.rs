@@ -17,7 +17,7 @@ use super::external::Applying;
 use super::flavour::Flavour;
 use super::install::{MysqlInstall, MysqlVersion};
 use super::paths::MysqlPaths;
-use super::standby::{NO_SUCH_THREAD, ONCE_MAX, waits};
+use super::standby::{NO_SUCH_THREAD, waits};
 use super::standing::default_of;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
@@ -355,13 +355,6 @@ impl RunningMysql {
         statements: &[&str],
     ) -> Result<(), EngineError> {
         self.admin.ask_apart(doing, statements).await
-    }
-
-    /// As `run`, of a write for which the node must not wait: the node alone ends a wait for a standby that is gone. The server
-    /// goes on with it by itself.
-    pub(super) async fn run_briefly(&self, doing: &str, sql: &str) -> Result<(), EngineError> {
-        let asked = tokio::time::timeout(ONCE_MAX, self.run(doing, sql));
-        asked.await.unwrap_or(Ok(()))
     }
 
     /// One statement of the administrator.

@@ -27,7 +27,7 @@ pub(super) const FOREVER_MS: &str = "315360000000";
 pub(super) const MYSQL_FOREVER_MS: &str = "4294967295";
 /// How long a commit may wait for a follower that may still be far behind.
 const LISTEN_MS: &str = "100";
-pub(super) const ONCE_MAX: Duration = Duration::from_millis(200);
+const ONCE_MAX: Duration = Duration::from_millis(200);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// What the writer asks a standby by, as at AWS. A row, as a commit that is undone takes all that was logged after it along, and
 /// nothing but rows can be undone.
@@ -130,8 +130,14 @@ pub async fn listen_to_standby(server: &RunningMysql) -> Result<(), EngineError>
 /// # Errors
 /// [`EngineError::Mysql`].
 pub async fn commit_once(server: &RunningMysql) -> Result<(), EngineError> {
-    // Where the standby is slow the server goes on with it by itself.
-    let asked = tokio::time::timeout(ONCE_MAX, probe(server));
+    briefly(probe(server)).await
+}
+
+/// Does not wait long for a write: the node alone ends a wait for a standby that is gone. The server goes on with it by itself.
+pub(super) async fn briefly(
+    write: impl Future<Output = Result<(), EngineError>>,
+) -> Result<(), EngineError> {
+    let asked = tokio::time::timeout(ONCE_MAX, write);
     asked.await.unwrap_or(Ok(()))
 }
 

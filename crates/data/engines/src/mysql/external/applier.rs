@@ -16,7 +16,7 @@ use crate::error::EngineError;
 use crate::mysql::accounts::master_privileges;
 use crate::mysql::flavour::Flavour;
 use crate::mysql::running::RunningMysql;
-use crate::mysql::standby::NO_SUCH_TABLE;
+use crate::mysql::standby::{NO_SUCH_TABLE, briefly};
 use crate::mysql::writes::UNLOGGED;
 
 const DOING: &str = "follow an external source";
@@ -59,7 +59,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
             // The client library panics at some events that are cut short.
             let Err(halt) = ended.await.unwrap_or_else(|e| Err(Halt::damaged(e)));
             if let Some(tell) = halted(&halt, last.turn) {
-                server.run_briefly(DOING, &tell).await?;
+                briefly(server.run(DOING, &tell)).await?;
             }
         }
     }
@@ -157,10 +157,7 @@ impl Applier {
                     Step::Run(sql) => session.query_drop(sql).await?,
                     Step::Doubt(sql) => {
                         order
-                            .commit(
-                                &mut session,
-                                &format!("in_doubt = {}", note(first_words(&sql))),
-                            )
+                            .commit(&mut session, &format!("in_doubt = {}", note(&sql)))
                             .await?;
                         is_in_doubt = true;
                     }
@@ -217,9 +214,4 @@ impl Applier {
             .await?;
         Ok(order)
     }
-}
-
-/// A statement up to its first text, which may be a password.
-fn first_words(sql: &str) -> &str {
-    sql.split(['\'', '"']).next().unwrap_or(sql)
 }

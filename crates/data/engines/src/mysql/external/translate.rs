@@ -55,7 +55,7 @@ pub(super) enum Step {
     /// A transaction begins.
     Begin,
     Run(Vec<u8>),
-    /// This statement comes next, and commits by itself.
+    /// A statement with these first words comes next, and commits by itself.
     Doubt(String),
     /// The transaction is whole, and the place is behind it.
     Commit,
@@ -238,13 +238,13 @@ impl Translator {
         if query.error_code() != 0 {
             let why = format!(
                 "A statement failed half way at the source: {}",
-                query.query()
+                first_words(query)
             );
             return Err(Halt::Lasting(query.error_code(), why));
         }
         // `CREATE TABLE … SELECT` is logged as a transaction.
         if !self.is_open || begins(sql, &["CREATE TABLE", "CREATE OR REPLACE TABLE"]) {
-            self.steps.push(Step::Doubt(query.query().into_owned()));
+            self.steps.push(Step::Doubt(first_words(query)));
         }
         if !query.schema_raw().is_empty() && header.flags_raw() & NEEDS_NO_DATABASE == 0 {
             self.run("SET character_set_client = utf8mb4");
@@ -296,6 +296,15 @@ impl Translator {
             self.run(binlog(&[&self.tables[..], &rows].concat()));
         }
     }
+}
+
+/// A statement up to its first text, which may be a password.
+fn first_words(query: &QueryEvent<'_>) -> String {
+    query
+        .query()
+        .chars()
+        .take_while(|c| !['\'', '"'].contains(c))
+        .collect()
 }
 
 fn check_sum(event: &Event) -> Result<(), Halt> {
