@@ -158,6 +158,19 @@ def test_another_class_comes_by_a_hand_over(whole, rds, orders):
     assert orders.one("select @@innodb_buffer_pool_size") > before
 
 
+def test_a_hand_over_goes_on_after_the_primarys_zone_was_lost(whole, rds, orders):
+    (primary, _), before = wait_in_sync(whole, NAME), orders.one("select @@innodb_buffer_pool_size")
+    with Ledger(orders, writers=1, pause=0.05) as ledger:
+        rds.api.modify_db_instance(DBInstanceIdentifier=NAME, DBInstanceClass="db.t3.medium", ApplyImmediately=True)
+        until(lambda: rds.describe(NAME)["DBInstanceStatus"] == "modifying", 30, "the change has begun")
+        whole.zone("kill", primary)
+        whole.zone("start", primary)
+        rds.wait_available(NAME)
+        ledger.wait_for_more()
+        ledger.check()
+    assert orders.one("select @@innodb_buffer_pool_size") > before
+
+
 def test_a_reboot_does_not_wait_for_commits_that_nobody_can_answer(rds, ledger):
     rds.api.reboot_db_instance(DBInstanceIdentifier=NAME)
     rds.wait_available(NAME)
