@@ -13,7 +13,7 @@ BUILT = --package quorate
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build test quick install lint tidy applications roots clippy unit simulate simulate-volume integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build test quick install lint tidy applications roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -95,6 +95,10 @@ else
 	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --release --package quorate-volume-simulator \
 		every_promise -- --nocapture
 endif
+
+simulate-global: ## Global tables of both modes in simulated time, by seed (SEEDS=10000 FROM=1).
+	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --release --package quorate-global-simulator \
+		every_promise -- --nocapture
 
 integration: build roots $(VENV)/ready ## The real program, driven from outside (PYTEST_ARGS="tests/test_region.py -k zone").
 	@$(MAKE) --no-print-directory driven

@@ -11,7 +11,7 @@ def stream_of(view):
 
 class StreamReader:
     def __init__(self, region, arn):
-        self.api, self.arn = client(region, "dynamodbstreams"), arn
+        self.api, self.arn = client(region, "dynamodbstreams", name=arn.split(":")[3]), arn
         self.records = []
         shards = self.shards()
         known = {shard["ShardId"] for shard in shards}

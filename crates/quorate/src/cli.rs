@@ -1,6 +1,8 @@
 //! The command line.
 
+mod drill;
 mod engine;
+mod link;
 mod region;
 
 use std::path::PathBuf;
@@ -15,7 +17,11 @@ use crate::commands;
 use crate::gateway::GatewayRegion;
 use crate::layout::Layout;
 
+pub(crate) use drill::{
+    CalmArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
+};
 pub(crate) use engine::{AddArgs, AddedName, EngineArgs, EngineCommand, EngineOptions};
+pub(crate) use link::{LinkCommand, LinkEnds};
 pub(crate) use region::{OfficeOptions, ProcessOption, RegionArgs, RegionCommand};
 
 /// AWS's database services on your own machines, with the replication done for real.
@@ -54,6 +60,9 @@ enum Command {
     Env(EnvArgs),
     /// List, kill, start, pause and resume zones of a running `quorate up`
     Zone(ZoneArgs),
+    /// List, cut, delay and restore the links between regions
+    #[command(subcommand)]
+    Link(LinkCommand),
     /// Break a live region under load and give a verdict
     Drill(DrillArgs),
     /// Show the logs of a node, or of the engines of an instance, a cluster or a cache
@@ -194,123 +203,6 @@ pub(crate) struct ZoneNameArgs {
     pub(crate) zone: ZoneName,
     #[command(flatten)]
     pub(crate) data: DataOption,
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-/// Options of `drill`.
-#[derive(Debug, Args)]
-pub(crate) struct DrillArgs {
-    #[command(subcommand)]
-    pub(crate) command: DrillCommand,
-}
-
-/// Which drill.
-#[derive(Debug, Subcommand)]
-pub(crate) enum DrillCommand {
-    /// Kill the zone of a Multi-AZ primary while clients write
-    MultiAz(MultiAzArgs),
-    /// Kill the zone that leads a DynamoDB table while clients read and write it
-    #[command(name = "dynamodb")]
-    DynamoDb(DynamoDbDrillArgs),
-    /// Keep the machine busy: a region under light load must not notice, and still replace a paused zone
-    Calm(CalmArgs),
-}
-
-/// Options of `drill calm`.
-#[derive(Debug, Args)]
-pub(crate) struct CalmArgs {
-    #[command(flatten)]
-    pub(crate) data: DataOption,
-    /// Configuration file of the region (TOML)
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
-    /// Run it in a region of its own, made for it and removed after it
-    #[arg(long)]
-    pub(crate) own: bool,
-    /// How long the region has to stay calm
-    #[arg(long, value_name = "N", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
-    pub(crate) seconds: u64,
-    /// How many other regions are under drills meanwhile
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(0..=16))]
-    pub(crate) beside: u32,
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-/// Options of `drill dynamodb`.
-#[derive(Debug, Args)]
-pub(crate) struct DynamoDbDrillArgs {
-    #[command(flatten)]
-    pub(crate) data: DataOption,
-    /// Run it in a region of its own, made for it and removed after it
-    #[arg(long)]
-    pub(crate) own: bool,
-    /// How many clients read and write
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
-    pub(crate) clients: u32,
-    /// What is done to the leader: kill-zone, kill-node, pause-zone, pause-node or none
-    #[arg(long, value_name = "FAULT", default_value = "kill-zone")]
-    pub(crate) fault: FaultOrNone,
-    /// Seconds that clients work before the fault, during it and after it
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
-    pub(crate) seconds: u64,
-    /// What the clients draw their operations from [default: another each time; it is printed]
-    #[arg(long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
-    /// Send strong reads as eventual ones: the drill has to find it
-    #[arg(long)]
-    pub(crate) broken_reads: bool,
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-/// A fault, or the word `none`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct FaultOrNone(pub(crate) Option<quorate_drills::Fault>);
-
-impl std::str::FromStr for FaultOrNone {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<FaultOrNone, String> {
-        if text == "none" {
-            return Ok(FaultOrNone(None));
-        }
-        match text.parse()? {
-            quorate_drills::Fault::KillEngine => {
-                Err(String::from("a DynamoDB table has no engine to kill"))
-            }
-            fault => Ok(FaultOrNone(Some(fault))),
-        }
-    }
-}
-
-/// Options of `drill multi-az`.
-#[derive(Debug, Args)]
-pub(crate) struct MultiAzArgs {
-    #[command(flatten)]
-    pub(crate) data: DataOption,
-    /// Run it in a region of its own, made for it and removed after it
-    #[arg(long)]
-    pub(crate) own: bool,
-    /// How many clients write
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
-    pub(crate) clients: u32,
-    /// What the instance is: postgres, mysql or mariadb
-    #[arg(long, value_name = "ENGINE", default_value_t)]
-    pub(crate) engine: quorate_drills::DrillEngine,
-    /// What is done to the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node
-    #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::Fault::KillZone)]
-    pub(crate) fault: quorate_drills::Fault,
-    /// Seconds that clients write undisturbed before the fault and at the end, and that the zone stays away
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
-    pub(crate) seconds: u64,
-    /// Configuration file of the region (TOML)
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -478,6 +370,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Volume(args) => commands::volume(args).await?,
         Command::Env(args) => commands::env(&args).await?,
         Command::Zone(args) => commands::zone(args).await?,
+        Command::Link(command) => commands::link(command).await?,
         Command::Drill(args) => return commands::drill(args).await,
         Command::Logs(args) => commands::logs(args).await?,
         Command::Backups(args) => commands::show_backups(args).await?,

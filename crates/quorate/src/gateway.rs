@@ -8,8 +8,8 @@ use anyhow::Context;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::RegionName;
-use quorate_control::{EndpointPorts, Remote, View, follow_directory};
-use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionFigures};
+use quorate_control::{EndpointPorts, Links, Remote, View, follow_directory};
+use quorate_dynamodb::api::{DefaultKeyService, DynamoDbRegion, DynamoDbService, PartitionFigures};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::survey::Surveyor;
 use quorate_dynamodb::throttle::Limits;
@@ -91,6 +91,7 @@ impl Services {
             catalog: catalog.clone(),
             figures: Arc::new(PartitionFigures::new(calls.clone())),
             limits: Limits::default(),
+            links: Links::new(catalog.view().clone()),
             calls,
         });
         self.caches.push(ElastiCacheRegion {
@@ -203,6 +204,7 @@ impl Gateway {
             Arc::new(RdsService::new(rds)),
             Arc::new(ElastiCacheService::new(caches)),
             Arc::new(dynamodb),
+            Arc::new(DefaultKeyService),
         ];
         let door = FrontDoorConfig {
             listen: config.api,

@@ -19,6 +19,7 @@ use quorate_control::{
     run_controller, watch_deaths,
 };
 use quorate_dynamodb::controller::TableController;
+use quorate_dynamodb::global::run_envoys;
 use quorate_dynamodb::host::{HeatLimits, HostConfig, PartitionHost};
 use quorate_elasticache::controller::CacheController;
 use quorate_rds::agent::run_agent;
@@ -347,6 +348,7 @@ fn spawn_controllers(
         replica.clone(),
         site,
     ));
+    tasks.spawn(run_envoys(replica.clone(), dynamodb.region()));
     let databases = quorate_rds::controller::ControllerConfig {
         owner: owner.clone(),
         standby_replace_after_ms: config.standby_replace_after_ms,

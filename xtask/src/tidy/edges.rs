@@ -43,6 +43,10 @@ const EDGES: &[(&str, &[&str])] = &[
     ("quorate-dynamo-lang", &[]),
     ("quorate-dynamo-files", &["quorate-dynamo-lang"]),
     (
+        "quorate-dynamo-global",
+        &["quorate-base", "quorate-dynamo-store"],
+    ),
+    (
         "quorate-dynamo-store",
         &["quorate-journal", "quorate-dynamo-lang"],
     ),
@@ -88,6 +92,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-control",
             "quorate-archive",
             "quorate-dynamo-files",
+            "quorate-dynamo-global",
             "quorate-dynamo-lang",
             "quorate-dynamo-store",
         ],
@@ -132,6 +137,16 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-dynamo-lang",
             "quorate-dynamo-store",
             "quorate-dynamodb",
+            "quorate-oracle",
+        ],
+    ),
+    (
+        "quorate-global-simulator",
+        &[
+            "quorate-base",
+            "quorate-dynamo-global",
+            "quorate-dynamo-lang",
+            "quorate-dynamo-store",
             "quorate-oracle",
         ],
     ),

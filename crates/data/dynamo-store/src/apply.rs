@@ -12,6 +12,7 @@ use crate::error::StoreError;
 use crate::layout::{self, Space};
 use crate::partition::{Described, Partition};
 use crate::record::{self, Record};
+use crate::sharing::Lineage;
 use crate::spec::position_of;
 use crate::work::Work;
 
@@ -53,6 +54,7 @@ impl Work<'_> {
             Effect::CommitAt { txn, stamp_ms } => self.apply_commit(txn, Some(stamp_ms)),
             Effect::SetTaps { taps, clock_ms } => Ok(self.apply_taps(taps, clock_ms)),
             Effect::Release { taps } => Ok(self.apply_release(&taps)),
+            Effect::Share(effect) => self.apply_share(effect),
             Effect::Abort { txn } => self.apply_abort(txn),
             Effect::TrimOutbox { upto } => self.apply_trim(upto),
             Effect::IndexBatch { source, entries } => self.apply_batch(source, entries),
@@ -89,13 +91,22 @@ impl Work<'_> {
         }
     }
 
-    fn apply_write(&mut self, write: WriteEffect) -> Result<Outcome, StoreError> {
+    /// Why a write no longer fits: the partition has split, or its indexes have changed, since it was evaluated.
+    pub(crate) fn outdated(&self, write: &WriteEffect) -> Option<Outcome> {
         if !self.spec().range.contains(write.position()) {
-            return Ok(Outcome::WrongPartition);
+            return Some(Outcome::WrongPartition);
         }
-        if write.revision != self.described.revision {
-            return Ok(Outcome::Stale);
+        (write.revision != self.described.revision).then_some(Outcome::Stale)
+    }
+
+    fn apply_write(&mut self, write: WriteEffect) -> Result<Outcome, StoreError> {
+        if let Some(outcome) = self.outdated(&write) {
+            return Ok(outcome);
         }
+        if !self.head.sharing.takes_writes() {
+            return Ok(Outcome::Refused);
+        }
+        self.stamp_own(&write, Lineage::default());
         self.note_change(&write, None)?;
         self.write(write)?;
         Ok(Outcome::Applied)

@@ -10,6 +10,7 @@ use crate::bytes::Bytes;
 use crate::changes::{Sequence, TapId, Taps};
 use crate::error::StoreError;
 use crate::record;
+use crate::sharing::ShareEffect;
 use crate::spec::{GlobalIndex, PartitionId, SourceId, TxnId, position_of};
 
 /// One effect. The bytes of those that a caller makes itself come from [`Effect::encode`].
@@ -93,6 +94,8 @@ pub enum Effect {
         /// Taps that no longer need what lies before a place.
         taps: Vec<(TapId, Sequence)>,
     },
+    /// Something about a global table.
+    Share(ShareEffect),
 }
 
 /// One item written.

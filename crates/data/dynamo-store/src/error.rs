@@ -31,6 +31,9 @@ pub enum StoreError {
     /// The caller's latch does not cover a key that it writes.
     #[error("a key is written without its latch")]
     NotLatched,
+    /// A version from another region came to a partition that knows of none.
+    #[error("the partition is not one of a global table")]
+    NotShared,
 }
 
 impl From<StoreError> for std::io::Error {

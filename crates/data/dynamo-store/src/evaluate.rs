@@ -10,6 +10,7 @@ use quorate_dynamo_lang::{
 };
 
 use crate::bytes::Bytes;
+use crate::changes::Image;
 use crate::derive::{self, View};
 use crate::effect::{Effect, RowChange, WriteEffect};
 use crate::error::{ReadError, StoreError, WriteError};
@@ -35,7 +36,7 @@ impl Partition {
         op: &WriteOp,
         latch: &Latch,
     ) -> Result<Evaluated, WriteError> {
-        self.evaluate_on(None, now_ms, op, latch)
+        self.evaluate_on(Basis::Stored, now_ms, op, latch)
     }
 
     /// As `evaluate`, on what is expected of the item in `epoch` (see `expect`). A refusal, too, then counts only if what
@@ -50,25 +51,35 @@ impl Partition {
         op: &WriteOp,
         latch: &Latch,
     ) -> Result<Evaluated, WriteError> {
-        self.evaluate_on(Some(epoch), now_ms, op, latch)
+        self.evaluate_on(Basis::Expected(epoch), now_ms, op, latch)
     }
 
-    fn evaluate_on(
+    pub(crate) fn run(
         &self,
-        epoch: Option<u64>,
+        basis: Basis<'_>,
         now_ms: u64,
         op: &WriteOp,
         latch: &Latch,
-    ) -> Result<Evaluated, WriteError> {
+    ) -> Result<OneWrite, WriteError> {
         let state = self.inner.serving()?;
-        let one = Evaluation {
+        Evaluation {
             inner: &self.inner,
             state: &state,
             now_ms,
             own: None,
-            epoch,
+            basis,
         }
-        .run(op, latch)?;
+        .run(op, latch)
+    }
+
+    fn evaluate_on(
+        &self,
+        basis: Basis<'_>,
+        now_ms: u64,
+        op: &WriteOp,
+        latch: &Latch,
+    ) -> Result<Evaluated, WriteError> {
+        let one = self.run(basis, now_ms, op, latch)?;
         let image = one.write.as_ref().map(|w| (w.revision, w.image.clone()));
         Ok(Evaluated {
             effect: one.write.map(|write| Effect::Write(write).encode()),
@@ -85,8 +96,16 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) now_ms: u64,
     /// The transaction whose locks are no conflict.
     pub(crate) own: Option<TxnId>,
-    /// The epoch whose expected images count; none when only what is stored does.
-    pub(crate) epoch: Option<u64>,
+    pub(crate) basis: Basis<'a>,
+}
+
+/// What counts as the item before a write.
+#[derive(Clone, Copy)]
+pub(crate) enum Basis<'a> {
+    Stored,
+    /// What writes of this epoch that are on their way will have made of it.
+    Expected(u64),
+    Given(Option<&'a Image>),
 }
 
 /// What came of one operation.
@@ -140,13 +159,16 @@ impl Evaluation<'_> {
             new_bytes,
             ..WriteAnswer::default()
         };
-        let write = if new_item == old_item {
-            self.answer_collection(&key, &parts, 0, &mut answer)?;
+        // In a global table even a write that changes nothing here must win over older ones elsewhere.
+        let is_stamped = !self.state.head.sharing.peers.is_empty()
+            && !matches!(op, WriteOp::Check { .. } | WriteOp::Expire { .. });
+        let write = if new_item == old_item && !is_stamped {
+            self.answer_collection(op, &key, &parts, 0, &mut answer)?;
             None
         } else {
             let mut write = self.write(op, &key, &parts, old.as_ref(), new_item, &mut answer);
             write.new_bytes = u32::try_from(new_bytes).unwrap_or(u32::MAX);
-            self.answer_collection(&key, &parts, write.collection_delta, &mut answer)?;
+            self.answer_collection(op, &key, &parts, write.collection_delta, &mut answer)?;
             Some(write)
         };
         answer.updated_old = change.updated_old;
@@ -202,10 +224,19 @@ impl Evaluation<'_> {
     }
 
     fn old(&self, key: &ItemKey) -> Result<Option<Record>, WriteError> {
-        let expected = self.epoch.and_then(|epoch| {
-            let image = self.inner.images.of(key)?;
-            (image.epoch == epoch).then_some(image)
-        });
+        let expected = match self.basis {
+            Basis::Stored => None,
+            Basis::Expected(epoch) => self
+                .inner
+                .images
+                .of(key)
+                .filter(|image| image.epoch == epoch),
+            Basis::Given(image) => {
+                return Ok(image
+                    .map(|image| record::decode_record(&image.0.0))
+                    .transpose()?);
+            }
+        };
         let Some(image) = expected else {
             return Ok(self.stored(key)?);
         };
@@ -335,6 +366,7 @@ impl Evaluation<'_> {
     /// Says how large the item collection becomes, and refuses when it grows past its limit.
     fn answer_collection(
         &self,
+        op: &WriteOp,
         key: &ItemKey,
         parts: &EncodedKey,
         delta: i64,
@@ -346,7 +378,8 @@ impl Evaluation<'_> {
         let collection = &key.0[..8 + parts.hash.len()];
         let before = self.inner.collection_bytes(self.state, collection)?;
         let after = before.saturating_add_signed(delta);
-        if delta > 0 && after > self.inner.shared.limits.collection_bytes_max {
+        let is_checked = !matches!(op, WriteOp::Restore { .. });
+        if is_checked && delta > 0 && after > self.inner.shared.limits.collection_bytes_max {
             return Err(WriteError::CollectionFull);
         }
         answer.collection_bytes = Some(after);

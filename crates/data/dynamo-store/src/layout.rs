@@ -7,12 +7,17 @@
 //! 00 [partition 8] 03 [source partition 8]   what came from a source
 //! 00 [partition 8] 04 [transaction 16]       a prepared transaction
 //! 00 [partition 8] 05                        its taps and shards (format 2)
+//! 00 [partition 8] 06                        its peers in other regions (format 3)
 //! 01 [table 8] 00 [position 8] [hash] [range]                   an item
 //! 01 [table 8] 01 [position 8] [hash] [range]                   a lock
 //! 01 [table 8] 02 [position 8] [hash]                           an item collection's bytes
 //! 01 [table 8] 03 [expiry 8] [position 8] [hash] [range]        an item that expires
 //! 01 [table 8] 04 [index 2] [position 8] [hash] [index range] [range]   a local index's row
+//! 01 [table 8] 05 [position 8] [hash] [range]                   an item's stamp (format 3)
+//! 01 [table 8] 06 [position 8] [hash] [range]                   a mark (format 3)
+//! 01 [table 8] 07 [position 8] [hash] [range]                   a vote (format 3)
 //! 02 [partition 8] [sequence 8]              a change (format 2)
+//! 03 [partition 8] [sequence 8]              a write that waits for other regions (format 3)
 //! ```
 //!
 //! Items stand by table and position, not by partition: a split moves none. All is in one keyspace because the database
@@ -26,12 +31,14 @@ use crate::spec::{HashRange, PartitionId, TableKey, TxnId};
 const PARTITIONS: u8 = 0;
 const ROWS: u8 = 1;
 const CHANGES: u8 = 2;
+const QUEUE: u8 = 3;
 const SPEC: u8 = 0;
 const HEAD: u8 = 1;
 const OUTBOX: u8 = 2;
 const SOURCES: u8 = 3;
 const TRANSACTIONS: u8 = 4;
 const CHANGE_LOG: u8 = 5;
+const SHARING: u8 = 6;
 
 /// The kinds of rows that a table has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,9 +48,22 @@ pub(crate) enum Space {
     Collections,
     Expiry,
     Local(u16),
+    Stamps,
+    Marks,
+    Votes,
 }
 
 impl Space {
+    /// Those that every table may have, and whose rows begin with a position.
+    pub(crate) const BY_POSITION: [Space; 6] = [
+        Space::Items,
+        Space::Locks,
+        Space::Collections,
+        Space::Stamps,
+        Space::Marks,
+        Space::Votes,
+    ];
+
     fn write(self, out: &mut Vec<u8>) {
         match self {
             Space::Items => out.push(0),
@@ -54,6 +74,9 @@ impl Space {
                 out.push(4);
                 out.extend_from_slice(&index.to_be_bytes());
             }
+            Space::Stamps => out.push(5),
+            Space::Marks => out.push(6),
+            Space::Votes => out.push(7),
         }
     }
 }
@@ -149,6 +172,18 @@ pub(crate) fn changes(id: PartitionId) -> Vec<u8> {
 
 pub(crate) fn change_row(id: PartitionId, sequence: Sequence) -> Vec<u8> {
     [&changes(id)[..], &sequence.0.to_be_bytes()].concat()
+}
+
+pub(crate) fn sharing_row(id: PartitionId) -> Vec<u8> {
+    of_partition(id, SHARING, &[])
+}
+
+pub(crate) fn queue(id: PartitionId) -> Vec<u8> {
+    [&[QUEUE][..], &id.0.to_be_bytes()].concat()
+}
+
+pub(crate) fn queue_row(id: PartitionId, sequence: Sequence) -> Vec<u8> {
+    [&queue(id)[..], &sequence.0.to_be_bytes()].concat()
 }
 
 /// What all rows about partitions start with.

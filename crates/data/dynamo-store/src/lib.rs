@@ -29,6 +29,7 @@ mod query;
 mod range_rows;
 mod record;
 mod scan;
+mod sharing;
 mod snapshot;
 mod spec;
 mod split;
@@ -54,6 +55,10 @@ pub use page::{IndexRef, Page, Wanted};
 pub use partition::{Partition, PartitionStats, ReadItem};
 pub use query::QueryPlan;
 pub use scan::ScanPlan;
+pub use sharing::{
+    Ballot, KeyPage, Lineage, MemberId, Peer, Plan, Queued, Register, ShareEffect, Sharing, Span,
+    Stamp, Stance, Time, Version,
+};
 pub use spec::{
     GlobalIndex, HashRange, IndexProjection, ItemKey, LocalIndex, PartitionId, PartitionKind,
     PartitionSpec, SourceId, TableKey, TxnId,

@@ -4,6 +4,8 @@
 const COLLECTION_BYTES_MAX: u64 = 10 * 1_024 * 1_024 * 1_024;
 /// The most bytes of items that one page of a query or a scan reads: 1 MB.
 const PAGE_BYTES_MAX: u64 = 1_024 * 1_024;
+/// Not DynamoDB's: the receiver's own writes wait behind such a page.
+const SHARED_PAGE_ITEMS: usize = 500;
 
 /// Limits of a store. The default is DynamoDB's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,6 +14,8 @@ pub struct Limits {
     pub collection_bytes_max: u64,
     /// The most bytes that one page reads; the first item is read whatever its size.
     pub page_bytes_max: u64,
+    /// The most items that go to another region at once.
+    pub shared_page_items: usize,
 }
 
 impl Default for Limits {
@@ -19,6 +23,7 @@ impl Default for Limits {
         Limits {
             collection_bytes_max: COLLECTION_BYTES_MAX,
             page_bytes_max: PAGE_BYTES_MAX,
+            shared_page_items: SHARED_PAGE_ITEMS,
         }
     }
 }

@@ -19,6 +19,7 @@ use crate::latch::{Latch, LatchTable, LatchTimeout};
 use crate::layout::{self, Space};
 use crate::limits::Limits;
 use crate::record;
+use crate::sharing::Sharing;
 use crate::spec::{ItemKey, PartitionId, PartitionSpec, SourceId, TxnId};
 use crate::store::Registry;
 use crate::write::Evaluated;
@@ -67,6 +68,9 @@ pub(crate) struct Head {
     /// Stored in a row of its own, which a partition that was never tapped does not have.
     #[serde(skip)]
     pub(crate) log: ChangeLog,
+    /// Likewise, for a partition of a global table.
+    #[serde(skip)]
+    pub(crate) sharing: Sharing,
 }
 
 impl Head {
@@ -80,6 +84,7 @@ impl Head {
             outbox_len: 0,
             locks: 0,
             log: ChangeLog::default(),
+            sharing: Sharing::default(),
         }
     }
 }
@@ -116,6 +121,7 @@ pub(crate) struct Inner {
     state: RwLock<Arc<State>>,
     applying: Mutex<()>,
     latches: LatchTable,
+    turns: LatchTable,
     pub(crate) images: Arc<Images>,
     poisoned: AtomicBool,
 }
@@ -162,6 +168,7 @@ impl Partition {
                 state: RwLock::new(Arc::new(State { described, head })),
                 applying: Mutex::new(()),
                 latches: LatchTable::default(),
+                turns: LatchTable::default(),
                 images: Arc::default(),
                 poisoned: AtomicBool::new(false),
             }),
@@ -252,6 +259,14 @@ impl Partition {
     /// When others hold a key for too long.
     pub async fn latch(&self, keys: &[ItemKey]) -> Result<Latch, LatchTimeout> {
         self.inner.latches.lock(keys).await
+    }
+
+    /// Waits for the right to offer other regions a version of an item. Their own versions of it are taken meanwhile.
+    ///
+    /// # Errors
+    /// As `latch`.
+    pub async fn turn(&self, key: &ItemKey) -> Result<Latch, LatchTimeout> {
+        self.inner.turns.lock(std::slice::from_ref(key)).await
     }
 
     /// Has the next writes of `key` evaluated on what `evaluated` makes of it, in the same epoch; for as long as what is

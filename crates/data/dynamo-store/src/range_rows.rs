@@ -13,7 +13,7 @@ const BATCH_ROWS: usize = 4_096;
 /// The bounds of the row ranges that hold the rows of the range, but for those that expire.
 fn bounds(spec: &PartitionSpec, range: HashRange) -> Vec<(Vec<u8>, Vec<u8>)> {
     let local = spec.local_indexes.iter().map(|i| Space::Local(i.id));
-    [Space::Items, Space::Locks, Space::Collections]
+    Space::BY_POSITION
         .into_iter()
         .chain(local)
         .map(|space| layout::positions(spec.table, space, range))
@@ -78,13 +78,15 @@ pub(crate) fn remove_own(shared: &Shared, id: PartitionId) -> Result<(), StoreEr
     Ok(batch.commit()?)
 }
 
-pub(crate) fn own_prefixes(id: PartitionId) -> [Vec<u8>; 5] {
+pub(crate) fn own_prefixes(id: PartitionId) -> [Vec<u8>; 7] {
     [
         layout::outbox(id),
         layout::sources(id),
         layout::transactions(id),
         layout::change_log_row(id),
         layout::changes(id),
+        layout::sharing_row(id),
+        layout::queue(id),
     ]
 }
 

@@ -57,3 +57,9 @@ pub(crate) fn decode<T: DeserializeOwned>(
 pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, StoreError> {
     decode(bytes, "item")
 }
+
+/// Whether two stored items differ in nothing but their versions. Equal items have equal bytes.
+pub(crate) fn is_same_item(one: &[u8], other: &[u8]) -> bool {
+    let item = |bytes| postcard::take_from_bytes::<(u8, u64)>(bytes).map(|(_, rest)| rest);
+    item(one) == item(other)
+}

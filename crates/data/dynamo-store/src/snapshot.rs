@@ -1,7 +1,7 @@
 //! A partition as a stream of bytes: written at one moment, read in place of what is there.
 //!
 //! ```text
-//! "QDPS"  version 1 or 2   frames   0 (4 bytes)   XXH3 of all before (8 bytes)
+//! "QDPS"  version 1 to 3   frames   0 (4 bytes)   XXH3 of all before (8 bytes)
 //! frame:  length (4)  bytes
 //! the first frame: what the partition is, and its head; the others: rows, each key and value behind its length (4)
 //! ```
@@ -22,12 +22,15 @@ use crate::layout::{self, Space};
 use crate::partition::{Described, Head, Inner, Partition, State, Status};
 use crate::range_rows;
 use crate::record;
+use crate::sharing::Sharing;
 use crate::spec::{PartitionSpec, position_of};
 
 const MAGIC: [u8; 4] = *b"QDPS";
 const VERSION: u8 = 1;
 /// The same, with rows of changes among the others.
 const VERSION_TAPPED: u8 = 2;
+/// The same, with rows of a global table.
+const VERSION_SHARED: u8 = 3;
 /// Bytes after which a frame is written.
 const FRAME_BYTES: usize = 256 * 1_024;
 /// The longest frame that is read: one row may come on top, and an item has at most 400 KB.
@@ -50,8 +53,13 @@ impl Partition {
             frame: Vec::with_capacity(FRAME_BYTES),
         };
         out.write(&MAGIC)?;
-        let is_tapped = state.head.log.is_used();
-        out.write(&[if is_tapped { VERSION_TAPPED } else { VERSION }])?;
+        out.write(&[
+            match (state.head.sharing.is_used(), state.head.log.is_used()) {
+                (true, _) => VERSION_SHARED,
+                (false, true) => VERSION_TAPPED,
+                (false, false) => VERSION,
+            },
+        ])?;
         out.frame = record::encode(&(&*state.described, &state.head));
         out.end_frame()?;
         write_rows(inner, &state, &moment, &mut out)?;
@@ -88,6 +96,7 @@ impl Partition {
         }
         source.end()?;
         head.log = ChangeLog::load(&inner.shared, inner.id)?;
+        head.sharing = Sharing::load(&inner.shared, inner.id)?;
         head.status = Status::Serving;
         head.mark = Some(Bytes(mark.to_vec()));
         Ok(inner.note(&described, &head, true)?)
@@ -168,7 +177,7 @@ impl Source<'_> {
     fn begin(&mut self) -> Result<(Described, Head), StoreError> {
         if !matches!(
             self.read(5)?.strip_prefix(&MAGIC),
-            Some([VERSION | VERSION_TAPPED])
+            Some([VERSION..=VERSION_SHARED])
         ) {
             return Err(StoreError::Damaged("snapshot's beginning"));
         }
@@ -264,7 +273,7 @@ impl Inner {
             return true;
         }
         let local = spec.local_indexes.iter().map(|i| Space::Local(i.id));
-        let spaces = [Space::Items, Space::Locks, Space::Collections];
+        let spaces = Space::BY_POSITION;
         let plain = spaces.into_iter().chain(local).map(|space| (space, 0));
         plain.chain([(Space::Expiry, 8)]).any(|(space, skip)| {
             row.strip_prefix(layout::space(spec.table, space).as_slice())

@@ -123,7 +123,7 @@ pub struct PartitionSpec {
 }
 
 /// A row's key within a table: the hash position, then the key's order-preserving bytes.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ItemKey(pub(crate) Vec<u8>);
 
 impl ItemKey {

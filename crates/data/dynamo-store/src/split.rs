@@ -132,6 +132,7 @@ impl Work<'_> {
         head.bytes = right_bytes.min(self.head.bytes);
         self.head.items -= head.items;
         self.head.bytes -= head.bytes;
+        head.sharing = self.head.sharing.split(left.spec.range, born.spec.range);
         self.describe(left);
         head.log = self.split_changes(right);
         self.move_outbox(at, right, &mut head)?;

@@ -20,6 +20,7 @@ use crate::limits::Limits;
 use crate::partition::{Described, Head, Partition, Shared, Status};
 use crate::range_rows;
 use crate::record;
+use crate::sharing::Sharing;
 use crate::spec::{PartitionId, PartitionSpec};
 
 /// The partitions that are open.
@@ -101,6 +102,7 @@ impl Store {
             let described: Described = record::decode(&spec, "partition")?;
             let mut head: Head = record::decode(&head, "head")?;
             head.log = ChangeLog::load(&self.shared, id)?;
+            head.sharing = Sharing::load(&self.shared, id)?;
             if head.status == Status::Removing {
                 range_rows::remove_partition(&self.shared, id, &described.spec)?;
                 continue;

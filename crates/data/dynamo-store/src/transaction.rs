@@ -7,11 +7,12 @@
 use crate::bytes::Bytes;
 use crate::effect::{Effect, Outcome, PrepareEffect, TxnRecord};
 use crate::error::{StoreError, WriteError};
-use crate::evaluate::{Evaluation, OneWrite};
+use crate::evaluate::{Basis, Evaluation, OneWrite};
 use crate::latch::Latch;
 use crate::layout::{self, Space};
 use crate::partition::Partition;
 use crate::record;
+use crate::sharing::Lineage;
 use crate::spec::{TxnId, position_of};
 use crate::work::Work;
 use crate::write::{WriteAnswer, WriteOp};
@@ -55,7 +56,7 @@ impl Partition {
             state: &state,
             now_ms,
             own: Some(txn),
-            epoch: None,
+            basis: Basis::Stored,
         };
         let results: Vec<_> = ops.iter().map(|op| evaluation.run(op, latch)).collect();
         if results.iter().any(Result::is_err) {
@@ -127,6 +128,9 @@ impl Work<'_> {
         if self.get(&row)?.is_some() {
             return Ok(Outcome::Ignored);
         }
+        if !self.head.sharing.takes_writes() {
+            return Ok(Outcome::Refused);
+        }
         for key in &record.keys {
             if self.get(&self.lock_row(key))?.is_some() {
                 return Ok(Outcome::Refused);
@@ -149,6 +153,7 @@ impl Work<'_> {
             return Ok(Outcome::Ignored);
         };
         for write in record.writes {
+            self.stamp_own(&write, Lineage::default());
             self.note_change(&write, stamp_ms)?;
             self.write(write)?;
         }

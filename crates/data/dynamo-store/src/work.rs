@@ -115,6 +115,9 @@ impl<'a> Work<'a> {
             if head.log.is_used() {
                 batch.insert(rows, layout::change_log_row(id), record::encode(&head.log));
             }
+            if head.sharing.is_used() {
+                batch.insert(rows, layout::sharing_row(id), record::encode(&head.sharing));
+            }
         }
         if self.described_changed {
             let row = layout::spec_row(id);

@@ -45,7 +45,7 @@ pub enum WriteOp {
         /// Seconds since 1970.
         now_s: u64,
     },
-    /// A put of an item from a backup. It may be older than an index whose key it does not fit, and is taken all the same.
+    /// A put of an item from a backup or another region. It may not fit the key of a younger index, and is taken all the same.
     Restore {
         /// The whole item.
         item: Item,

@@ -22,6 +22,8 @@ use crate::secret_file::write_secret;
 
 /// First characters of a join token: what it is, and the version of what follows.
 const TOKEN_PREFIX: &str = "quorate-join-1.";
+/// What follows the region's name in a neighbour's certificate.
+pub(crate) const NEIGHBOUR_SUFFIX: &str = ".neighbour.quorate.internal";
 
 /// What a process of the region is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +32,8 @@ pub enum PeerRole {
     Node(NodeId),
     /// A gateway, by the name it was given.
     Gateway(String),
+    /// Another region. It may ask only what nodes offer to neighbours.
+    Neighbour(RegionName),
 }
 
 impl PeerRole {
@@ -38,6 +42,7 @@ impl PeerRole {
     pub fn certificate_name(&self) -> String {
         match self {
             PeerRole::Node(node) => node_name(node),
+            PeerRole::Neighbour(region) => format!("{region}{NEIGHBOUR_SUFFIX}"),
             PeerRole::Gateway(name) => {
                 let digest = hex::encode(&Sha256::digest(name.as_bytes())[..12]);
                 format!("{digest}.gateway.quorate.internal")
@@ -122,10 +127,13 @@ impl Identity {
     ) -> Result<Identity, CaError> {
         let engine_authority = match &role {
             PeerRole::Node(node) => Some(ca.intermediate(&format!("Quorate {node} engines"))?),
-            PeerRole::Gateway(_) => None,
+            PeerRole::Gateway(_) | PeerRole::Neighbour(_) => None,
         };
         let own = role.certificate_name();
-        let mut names = vec![own.clone(), peer_name(&map.region)];
+        let mut names = vec![own.clone()];
+        if !matches!(role, PeerRole::Neighbour(_)) {
+            names.push(peer_name(&map.region));
+        }
         names.extend(generation_name(&own, generation));
         let usages = vec![
             ExtendedKeyUsagePurpose::ServerAuth,

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_region::transport::{CallError, Caller, Requester, Router, RpcServer};
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap};
+use quorate_region::{CertificateAuthority, Identity, NodeInfo, PeerRole, RegionMap};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -121,6 +121,33 @@ async fn a_process_without_the_regions_certificate_gets_nothing() {
             .call::<_, u64>(&node, address, "double", &21_u64, TIMEOUT)
             .await
             .is_err()
+    );
+}
+
+#[tokio::test]
+async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
+    let (map, node) = region();
+    let ca = CertificateAuthority::create(&map.region).unwrap();
+    let mut router = Router::default();
+    router.on("whence", |who: Requester, (): ()| async move {
+        Ok(who.neighbour().cloned())
+    });
+    router.offer_to_neighbours("whence");
+    let address = start_with(&Identity::for_node(&ca, &map, &node).unwrap(), router).await;
+    let other: RegionName = "eu-west-1".parse().unwrap();
+    let caller =
+        Caller::new(&Identity::issue(&ca, &map, PeerRole::Neighbour(other.clone()), 1).unwrap())
+            .unwrap();
+    assert_eq!(
+        caller.call(&node, address, "whence", &(), TIMEOUT).await,
+        Ok(Some(other))
+    );
+    let refused = caller
+        .call::<_, u64>(&node, address, "double", &21_u64, TIMEOUT)
+        .await;
+    assert!(
+        matches!(refused, Err(CallError::Refused { .. })),
+        "{refused:?}"
     );
 }
 

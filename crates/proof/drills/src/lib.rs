@@ -6,6 +6,7 @@
 mod calm;
 mod dynamodb;
 mod fault;
+mod global;
 mod multi_az;
 mod mysql;
 mod postgres;
@@ -17,6 +18,7 @@ mod workload;
 pub use calm::{CalmDatabase, CalmRegion, CalmResource, CalmVerdict, Requests, run_calm};
 pub use dynamodb::{DrillTable, DynamoDbDrill, DynamoDbVerdict, Freshness, Reply, run_dynamodb};
 pub use fault::{Fault, FaultTarget};
+pub use global::{DrillGlobalTable, GlobalDrill, GlobalVerdict, run_global};
 pub use multi_az::{MultiAzDrill, run_multi_az};
 pub use mysql::MysqlLedger;
 pub use postgres::PostgresLedger;

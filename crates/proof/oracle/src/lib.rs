@@ -4,6 +4,7 @@
 //! operations: a simulated world, a drill on a live region and a benchmark hand in the same histories.
 
 pub mod bank;
+pub mod convergence;
 pub mod fencing;
 pub mod gaps;
 pub mod ledger;

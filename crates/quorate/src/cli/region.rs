@@ -33,13 +33,16 @@ pub(crate) struct ProcessOption {
     #[arg(
         long,
         value_name = "NODE",
-        required_unless_present = "gateway",
+        required_unless_present_any = ["gateway", "neighbour"],
         conflicts_with = "gateway"
     )]
     pub(crate) node: Option<NodeId>,
     /// The gateway that the token makes
     #[arg(long, value_name = "NAME")]
     pub(crate) gateway: Option<String>,
+    /// The other region that the token lets in, for global tables
+    #[arg(long, value_name = "REGION", conflicts_with_all = ["node", "gateway"])]
+    pub(crate) neighbour: Option<RegionName>,
 }
 
 /// What to do with a region over several hosts.
@@ -56,7 +59,7 @@ pub(crate) enum RegionCommand {
         #[arg(long = "node", value_name = "NODE=IP:PORT", required = true)]
         nodes: Vec<String>,
     },
-    /// Write a join token, a secret, for a node or a gateway
+    /// Write a join token, a secret, for a node, a gateway or another region
     Token {
         #[command(flatten)]
         office: OfficeOptions,
@@ -65,6 +68,22 @@ pub(crate) enum RegionCommand {
         /// File to write, readable by its owner alone
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
+    },
+    /// Let this region call another one; global tables need it in both directions
+    Link {
+        #[command(flatten)]
+        office: OfficeOptions,
+        /// File that the other region wrote with `region token --neighbour`
+        #[arg(long, value_name = "FILE")]
+        token: PathBuf,
+    },
+    /// Give up a region that is lost for good: global tables go on without it, and without the writes that only it has
+    Unlink {
+        #[command(flatten)]
+        office: OfficeOptions,
+        /// The region that is lost
+        #[arg(long, value_name = "REGION")]
+        neighbour: RegionName,
     },
     /// Add a node to a zone of the running region, and write its token
     Add {

@@ -9,47 +9,58 @@ use rand::Rng;
 use serde::Serialize;
 
 use quorate_drills::{
-    CalmVerdict, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN, MultiAzDrill,
-    WorkloadConfig, run_calm, run_dynamodb, run_multi_az,
+    CalmVerdict, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN, GlobalDrill,
+    GlobalVerdict, MultiAzDrill, WorkloadConfig, run_calm, run_dynamodb, run_global, run_multi_az,
 };
 
-use crate::cli::{CalmArgs, DataOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, MultiAzArgs};
+use crate::cli::{
+    CalmArgs, DataOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
+};
 use crate::config::Config;
-use crate::drill::{LiveRegion, LiveResources, LiveTable, Noise, OwnRegion, ZoneFaults};
+use crate::drill::{
+    LiveGlobalTable, LiveRegion, LiveResources, LiveTable, Noise, OwnRegion, ZoneFaults,
+};
 use crate::layout::Layout;
 use crate::table::{print_json, say};
+
+const OWN_REGIONS: &[&str] = &["us-east-1", "eu-west-1"];
 
 /// Runs a drill. Its exit status: 0 when every promise was kept, 1 when one was not, 2 when it could not be run.
 pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     match args.command {
         DrillCommand::MultiAz(args) => {
             let run = async |layout: Layout| multi_az(&layout, &args).await;
-            let verdict = in_region(args.own, &args.data, run).await;
+            let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
             show(verdict, DrillVerdict::exit_status, args.json)
+        }
+        DrillCommand::Global(args) => {
+            let run = async |layout: Layout| global(&layout, &args).await;
+            let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
+            show(verdict, GlobalVerdict::exit_status, args.json)
         }
         DrillCommand::Calm(args) => {
             let run = async |layout: Layout| calm(&layout, &args).await;
-            let verdict = in_region(args.own, &args.data, run).await;
+            let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
             show(verdict, CalmVerdict::exit_status, args.json)
         }
         DrillCommand::DynamoDb(args) => {
             let run = async |layout: Layout| dynamodb(&layout, &args).await;
-            let verdict = in_region(args.own, &args.data, run).await;
+            let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
             show(verdict, DynamoDbVerdict::exit_status, args.json)
         }
     }
 }
 
-/// Runs a drill in the region of a data folder, or in one of its own.
+/// Runs a drill in the regions of a data folder, or in these of its own.
 async fn in_region<V>(
-    own: bool,
+    own: Option<&[&str]>,
     data: &DataOption,
     run: impl AsyncFnOnce(Layout) -> anyhow::Result<V>,
 ) -> anyhow::Result<V> {
-    if !own {
+    let Some(regions) = own else {
         return run(data.layout()?).await;
-    }
-    let region = OwnRegion::start().await?;
+    };
+    let region = OwnRegion::start(regions).await?;
     let verdict = run(region.layout()?).await;
     region.remove().await?;
     verdict
@@ -136,4 +147,20 @@ async fn dynamodb(layout: &Layout, args: &DynamoDbDrillArgs) -> anyhow::Result<D
         broken_reads: args.broken_reads,
     };
     run_dynamodb(table, &faults, &drill, &teller(args.json)).await
+}
+
+async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<GlobalVerdict> {
+    let table = LiveGlobalTable::create(layout).await?;
+    let drill = GlobalDrill {
+        clients: args.clients,
+        cut: Duration::from_secs(args.seconds),
+    };
+    let tell = teller(args.json);
+    // Links that stayed cut would stop the user's own tables.
+    let verdict = tokio::select! {
+        verdict = run_global(&table, drill, &tell) => verdict,
+        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("it was interrupted")),
+    };
+    table.remove().await?;
+    verdict
 }

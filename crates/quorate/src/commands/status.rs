@@ -93,6 +93,7 @@ fn show(region: &RegionStatus) {
     }
     if !region.tables.is_empty() {
         show_tables(&region.tables);
+        show_replication(&region.tables);
     }
 }
 
@@ -126,6 +127,41 @@ fn show_tables(tables: &[TableSurvey]) {
         partitions.map(|partition| partition_row(&table.name, partition))
     });
     print_table(header, rows.collect());
+}
+
+fn show_replication(tables: &[TableSurvey]) {
+    let mut rows = Vec::new();
+    for table in tables {
+        for (to, backlog) in &table.replication {
+            let state = if backlog.is_copying {
+                "copying all items"
+            } else {
+                "sending"
+            };
+            rows.push([
+                table.name.clone(),
+                to.to_string(),
+                backlog.pending.to_string(),
+                format!("{} ms", backlog.oldest_ms),
+                format!("{} ms", backlog.latency_ms),
+                backlog.trouble.as_deref().unwrap_or(state).to_owned(),
+            ]);
+        }
+    }
+    if !rows.is_empty() {
+        say("");
+        print_table(
+            [
+                "GLOBAL TABLE",
+                "TO",
+                "PENDING",
+                "OLDEST",
+                "LATENCY",
+                "STATE",
+            ],
+            rows,
+        );
+    }
 }
 
 fn table_row(table: &TableSurvey) -> [String; 7] {

@@ -4,6 +4,7 @@
 mod api;
 mod calm;
 mod faults;
+mod global;
 mod live;
 mod noise;
 mod own;
@@ -11,6 +12,7 @@ mod table;
 
 pub(crate) use calm::LiveResources;
 pub(crate) use faults::ZoneFaults;
+pub(crate) use global::LiveGlobalTable;
 pub(crate) use live::LiveRegion;
 pub(crate) use noise::Noise;
 pub(crate) use own::OwnRegion;

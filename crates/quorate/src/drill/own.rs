@@ -22,8 +22,8 @@ pub(crate) struct OwnRegion {
 }
 
 impl OwnRegion {
-    /// Starts a region on a new folder and waits until it serves.
-    pub(crate) async fn start() -> anyhow::Result<OwnRegion> {
+    /// Starts regions on a new folder and waits until they serve.
+    pub(crate) async fn start(regions: &[&str]) -> anyhow::Result<OwnRegion> {
         let name = format!("quorate-drill-{:08x}", rand::rng().random::<u32>());
         // Not below a home folder: the account that engines run as could not reach it.
         let folder = std::env::temp_dir().join(name);
@@ -32,6 +32,7 @@ impl OwnRegion {
         let up = Command::new("/proc/self/exe")
             .args(["up", "--passing", "--api", "127.0.0.1:0", "--data"])
             .arg(&folder)
+            .args(regions.iter().flat_map(|region| ["--region", region]))
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log)

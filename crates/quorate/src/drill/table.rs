@@ -14,7 +14,7 @@ use rand::Rng;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
-use quorate_base::{UnixMillis, ZoneName};
+use quorate_base::{RegionName, UnixMillis, ZoneName};
 use quorate_drills::{Boxed, DrillTable, Freshness, Reply};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_oracle::WriteId;
@@ -51,7 +51,18 @@ pub(crate) struct LiveTable {
 impl LiveTable {
     /// Reaches the first region of a data folder.
     pub(crate) fn open(layout: &Layout) -> anyhow::Result<LiveTable> {
-        let name = layout.pick_region(None)?;
+        LiveTable::named(layout, layout.pick_region(None)?, LiveTable::fresh_name())
+    }
+
+    pub(super) fn fresh_name() -> String {
+        format!("drill-{:08x}", rand::rng().random::<u32>())
+    }
+
+    pub(super) fn named(
+        layout: &Layout,
+        name: RegionName,
+        table: String,
+    ) -> anyhow::Result<LiveTable> {
         let running = layout
             .running()
             .context("no region runs here: start one with `quorate up`")?;
@@ -65,7 +76,7 @@ impl LiveTable {
                 region: name,
                 credentials: layout.credentials()?,
             },
-            name: format!("drill-{:08x}", rand::rng().random::<u32>()),
+            name: table,
             connections: Mutex::default(),
         })
     }
@@ -163,6 +174,22 @@ impl LiveTable {
             "BillingMode": "PAY_PER_REQUEST",
         });
         self.ask("CreateTable", table).await?;
+        self.wait_active().await
+    }
+
+    /// Creates or deletes a replica, and waits for it.
+    pub(super) async fn update_replica(
+        &self,
+        verb: &str,
+        region: &RegionName,
+    ) -> anyhow::Result<()> {
+        let update =
+            json!({"TableName": self.name, "ReplicaUpdates": [{verb: {"RegionName": region}}]});
+        self.ask("UpdateTable", update).await?;
+        self.wait_active().await
+    }
+
+    async fn wait_active(&self) -> anyhow::Result<()> {
         let deadline = tokio::time::Instant::now() + ACTIVE_WITHIN;
         loop {
             let described = self
@@ -178,23 +205,38 @@ impl LiveTable {
         }
     }
 
-    async fn write(&self, client: u32, body: &Value) -> Reply {
-        match self.call(client, "PutItem", body).await {
+    async fn write(&self, client: u32, operation: &str, body: &Value) -> Reply {
+        match self.call(client, operation, body).await {
             Ok((status, answer)) => write_reply(status, &answer),
             Err(e) => Reply::Unknown(format!("{e:#}")),
         }
     }
 
+    pub(super) async fn delete(&self, client: u32, key: &str) -> Reply {
+        let body = json!({"TableName": self.name, "Key": {"id": {"S": key}}});
+        self.write(client, "DeleteItem", &body).await
+    }
+
     async fn rows(&self) -> anyhow::Result<Vec<WriteId>> {
+        let items = self.items().await?;
+        items
+            .iter()
+            .filter_map(|(id, _)| id.strip_prefix(ROW))
+            .map(|row| Ok(WriteId(row.parse()?)))
+            .collect()
+    }
+
+    pub(super) async fn items(&self) -> anyhow::Result<Vec<(String, u64)>> {
         let mut rows = Vec::new();
         let mut scan = json!({"TableName": self.name, "ConsistentRead": true});
         loop {
             let page = self.ask("Scan", scan.clone()).await?;
             for item in page["Items"].as_array().context("a page has items")? {
                 let id = item["id"]["S"].as_str().context("an item has its key")?;
-                if let Some(row) = id.strip_prefix(ROW) {
-                    rows.push(WriteId(row.parse()?));
-                }
+                rows.push((
+                    id.to_owned(),
+                    value_of(item).context("an item has its number")?,
+                ));
             }
             match page.get("LastEvaluatedKey") {
                 Some(last) => scan["ExclusiveStartKey"] = last.clone(),
@@ -255,7 +297,7 @@ impl DrillTable for LiveTable {
     }
 
     fn put<'a>(&'a self, client: u32, key: &'a str, value: u64) -> Boxed<'a, Reply> {
-        Box::pin(async move { self.write(client, &self.item(key, value)).await })
+        Box::pin(async move { self.write(client, "PutItem", &self.item(key, value)).await })
     }
 
     fn compare_and_set<'a>(
@@ -275,7 +317,7 @@ impl DrillTable for LiveTable {
                 body["ExpressionAttributeValues"] = json!({":v": {"N": expected}});
             }
         }
-        Box::pin(async move { self.write(client, &body).await })
+        Box::pin(async move { self.write(client, "PutItem", &body).await })
     }
 
     fn read<'a>(&'a self, client: u32, key: &'a str, freshness: Freshness) -> Boxed<'a, Reply> {
@@ -298,7 +340,7 @@ impl DrillTable for LiveTable {
     fn append(&self, client: u32, id: WriteId) -> Boxed<'_, Reply> {
         let mut body = self.item(&format!("{ROW}{}", id.0), id.0);
         body["ConditionExpression"] = json!("attribute_not_exists(id)");
-        Box::pin(async move { self.write(client, &body).await })
+        Box::pin(async move { self.write(client, "PutItem", &body).await })
     }
 
     fn ledger(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {

@@ -43,6 +43,7 @@ pub(super) fn families(
         outboxes,
     );
     loads(page, regions);
+    replication(page, regions);
     let requests = counts.iter().flat_map(|counts| {
         let statuses = counts.statuses.iter();
         statuses.map(|(status, count)| {
@@ -113,6 +114,50 @@ fn loads(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
         "gauge",
         writes,
     );
+}
+
+fn replication(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
+    let mut ways = Vec::new();
+    for region in regions.values() {
+        for table in &region.tables {
+            for (to, backlog) in &table.replication {
+                let labels = format!(
+                    "{{region=\"{}\",table=\"{}\",receiving_region=\"{to}\"}}",
+                    region.region, table.name
+                );
+                ways.push((
+                    labels,
+                    [backlog.pending, backlog.oldest_ms, backlog.latency_ms],
+                ));
+            }
+        }
+    }
+    ways.sort_by_key(|(_, figures)| std::cmp::Reverse(*figures));
+    ways.truncate(TABLES_MAX);
+    let families = [
+        (
+            "dynamodb_replication_pending_records",
+            "Writes that the receiving region has not confirmed.",
+        ),
+        (
+            "dynamodb_replication_oldest_milliseconds",
+            "The age of the oldest such write.",
+        ),
+        (
+            "dynamodb_replication_latency_milliseconds",
+            "ReplicationLatency: from the last writes to their confirmation.",
+        ),
+    ];
+    for (at, (name, help)) in families.into_iter().enumerate() {
+        family(
+            page,
+            name,
+            help,
+            "gauge",
+            ways.iter()
+                .map(|(labels, figures)| (labels.clone(), figures[at])),
+        );
+    }
 }
 
 fn outboxes(regions: &BTreeMap<RegionName, RegionStatus>) -> Vec<(String, u64)> {

@@ -15,6 +15,7 @@ use crate::access_keys;
 use crate::config::Config;
 use crate::gateway::{Gateway, GatewayRegion};
 use crate::layout::Layout;
+use crate::links::link_all;
 use crate::region_setup::{ensure_credentials, ensure_region, make_open_folder, make_own_folder};
 use crate::table::say;
 use crate::up::children::Children;
@@ -116,6 +117,10 @@ async fn serve(
             () = hosts_known(region) => {}
             () = stop.cancelled() => return Ok(()),
         }
+    }
+    tokio::select! {
+        linked = link_all(layout, regions) => linked.context("the regions cannot be linked")?,
+        () = stop.cancelled() => return Ok(()),
     }
     greet(layout, regions, api, began);
     stop.cancelled().await;

@@ -104,6 +104,7 @@ pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
         resource_policy_revision: 0,
         taps: Default::default(),
         filling: None,
+        global: None,
     }
 }
 

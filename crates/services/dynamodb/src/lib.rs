@@ -6,6 +6,7 @@
 pub mod api;
 pub mod backups;
 pub mod controller;
+pub mod global;
 pub mod host;
 mod ledger;
 mod messages;

@@ -1,14 +1,16 @@
 //! What gateways and nodes say to each other about a partition.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
+use quorate_dynamo_global::{Ask, Backlog, Reply, Standing, Word};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    Change, ChangePage, Extent, OutboxEntry, Page, QueryPlan, ScanPlan, Sequence, ShardId,
-    SourceId, TapId, Taps, TxnId, WriteAnswer, WriteError, WriteOp,
+    Change, ChangePage, Extent, MemberId, OutboxEntry, Page, QueryPlan, ScanPlan, Sequence,
+    ShardId, SourceId, TapId, Taps, TxnId, WriteAnswer, WriteError, WriteOp,
 };
 
 use crate::model::{IndexNumber, PartitionNumber};
@@ -90,6 +92,10 @@ pub(crate) enum Op {
     Changes(ChangeOp),
     /// Writes that fill a table which is being created.
     Load(Vec<WriteOp>),
+    /// At the leader: a question from another region.
+    Peer(MemberId, Box<Ask>),
+    /// At the leader of a position: what other regions still lack.
+    Standing(u64, Word),
 }
 
 /// What a transaction comes to.
@@ -196,6 +202,9 @@ pub(crate) enum Answer {
     /// Items, and the row at which the table goes on.
     Copied(Vec<Change>, Option<Vec<u8>>),
     Loaded(Vec<Loaded>),
+    Replied(Box<Reply>),
+    /// With the partition's last position.
+    Standing(Standing, u64),
 }
 
 /// Why a write was refused.
@@ -214,6 +223,8 @@ pub(crate) enum NotWritten {
     CollectionFull,
     /// The store failed.
     Failed(String),
+    /// Another region wrote the item at the same time.
+    ReplicatedConflict,
 }
 
 impl From<WriteError> for NotWritten {
@@ -256,6 +267,8 @@ pub(crate) struct Counted {
     pub(crate) last: u64,
     /// On the leader: the index up to which each replica has the leader's log.
     pub(crate) matched: Vec<(NodeId, u64)>,
+    /// What other regions lack.
+    pub(crate) backlogs: BTreeMap<MemberId, Backlog>,
 }
 
 /// Why a replica does not answer a question. Only after `Unknown` may it have been done.

@@ -9,8 +9,9 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use quorate_base::NodeId;
+use quorate_base::{NodeId, RegionName};
 use quorate_control::{Catalog, CatalogError, NodeRecord, Stored};
+use quorate_dynamo_global::Backlog;
 use quorate_region::transport::Caller;
 
 use crate::ledger;
@@ -46,6 +47,8 @@ pub struct TableSurvey {
     pub outbox_entries: u64,
     /// Its partitions and those of its global indexes, by index and range.
     pub partitions: Vec<PartitionSurvey>,
+    /// What each other region of its global table lacks, as far as leaders have answered.
+    pub replication: BTreeMap<RegionName, Backlog>,
 }
 
 /// A partition.
@@ -192,6 +195,7 @@ fn survey_table(
         bytes: 0,
         outbox_entries: 0,
         partitions: Vec::new(),
+        replication: BTreeMap::new(),
     };
     for stored in own {
         let Some(number) = PartitionNumber::of_record_id(&stored.id) else {
@@ -202,6 +206,20 @@ fn survey_table(
             survey.items += one.items;
             survey.bytes += one.bytes;
             survey.outbox_entries += one.outbox_entries;
+        }
+        let led = one
+            .leader
+            .as_ref()
+            .and_then(|leader| replies.get(&number)?.get(leader));
+        for (peer, backlog) in led.iter().flat_map(|counted| &counted.backlogs) {
+            if let Some((region, _)) = record
+                .global
+                .as_ref()
+                .and_then(|global| global.place_of(*peer))
+            {
+                let all = survey.replication.entry(region.clone()).or_default();
+                *all = backlog.clone().and(all);
+            }
         }
         survey.partitions.push(one);
     }
@@ -309,6 +327,7 @@ mod tests {
                 writes_per_s: 5,
             },
             last: 120,
+            backlogs: BTreeMap::new(),
             matched,
         }
     }

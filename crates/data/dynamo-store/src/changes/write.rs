@@ -43,21 +43,33 @@ impl Work<'_> {
         }
     }
 
+    /// Whether a write is there for its stamp alone, as those of a global table may be.
+    fn changes_nothing(&self, write: &WriteEffect) -> Result<bool, StoreError> {
+        Ok(match (&write.image, write.old_bytes) {
+            (None, None) => true,
+            (Some(new), Some(bytes)) if bytes == write.new_bytes && self.head.sharing.is_used() => {
+                let old = self.get(&layout::row(self.spec().table, Space::Items, &write.key.0))?;
+                old.is_some_and(|old| record::is_same_item(&old, &new.0))
+            }
+            _ => false,
+        })
+    }
+
     /// Notes a write, before its item is replaced. A transaction brings its stamp.
     pub(crate) fn note_change(
         &mut self,
         write: &WriteEffect,
         stamp_ms: Option<u64>,
     ) -> Result<(), StoreError> {
-        let log = &mut self.head.log;
-        let open = || log.taps.list.iter().filter(|tap| tap.is_open);
-        if open().next().is_none() {
+        let open = || self.head.log.taps.list.iter().filter(|tap| tap.is_open);
+        if open().next().is_none() || self.changes_nothing(write)? {
             return Ok(());
         }
         let (wants_old, wants_new) = (
             open().any(|tap| tap.old_images),
             open().any(|tap| tap.new_images),
         );
+        let log = &mut self.head.log;
         let stamp_ms = stamp_ms.unwrap_or(log.clock_ms.max(write.version >> 16));
         log.clock_ms = log.clock_ms.max(stamp_ms);
         let old = match write.old_bytes {

@@ -1,6 +1,6 @@
 //! The answering side.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ use super::duplex;
 use super::near::{self, Door};
 use super::tls::server_config;
 use crate::directory::KnownDirectory;
-use crate::identity::{Identity, IdentityError, node_name, peer_name};
+use crate::identity::{Identity, IdentityError, NEIGHBOUR_SUFFIX, node_name, peer_name};
 
 /// Longest wait for a caller's handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -32,13 +32,37 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// What a process hears to each of its questions once its certificate does not count.
 pub(super) const NOT_COUNTED: &str = "this process's certificate does not count any more: another host has taken its place, or its token was revoked";
 
-/// Who asks: a process of the region, proven by its certificate.
+/// Who asks: a process of the region or a neighbour, proven by its certificate.
 #[derive(Clone)]
 pub struct Requester {
     certificate: Arc<CertificateDer<'static>>,
+    neighbour: Option<RegionName>,
 }
 
 impl Requester {
+    fn new(certificate: CertificateDer<'static>) -> Requester {
+        let neighbour = EndEntityCert::try_from(&certificate)
+            .ok()
+            .and_then(|parsed| {
+                parsed
+                    .valid_dns_names()
+                    .next()?
+                    .strip_suffix(NEIGHBOUR_SUFFIX)?
+                    .parse()
+                    .ok()
+            });
+        Requester {
+            certificate: Arc::new(certificate),
+            neighbour,
+        }
+    }
+
+    /// The other region that calls, if it is one.
+    #[must_use]
+    pub fn neighbour(&self) -> Option<&RegionName> {
+        self.neighbour.as_ref()
+    }
+
     /// Whether the caller is this node.
     #[must_use]
     pub fn is_node(&self, node: &NodeId) -> bool {
@@ -68,6 +92,7 @@ type Handler = Box<dyn Fn(Requester, Bytes) -> Handling + Send + Sync>;
 #[derive(Default)]
 pub struct Router {
     handlers: HashMap<&'static str, Handler>,
+    for_neighbours: HashSet<&'static str>,
     /// Why no question is answered.
     refusal: Option<&'static str>,
 }
@@ -96,6 +121,11 @@ impl Router {
         assert!(earlier.is_none(), "method {method} is routed twice");
     }
 
+    /// Lets other regions call a method, too.
+    pub fn offer_to_neighbours(&mut self, method: &'static str) {
+        self.for_neighbours.insert(method);
+    }
+
     /// Begins the answer to a question; none when there is no such method.
     pub(super) fn handle(
         &self,
@@ -106,8 +136,11 @@ impl Router {
         if let Some(why) = self.refusal {
             return Some(Box::pin(std::future::ready(Err(why.to_owned()))));
         }
-        let handler = self.handlers.get(std::str::from_utf8(method).ok()?)?;
-        Some(handler(requester, question))
+        let method = std::str::from_utf8(method).ok()?;
+        if requester.neighbour.is_some() && !self.for_neighbours.contains(method) {
+            return None;
+        }
+        Some(self.handlers.get(method)?(requester, question))
     }
 }
 
@@ -157,6 +190,7 @@ impl RpcServer {
             }
         };
         if let Some(door) = door.clone() {
+            router.offer_to_neighbours(near::METHOD);
             router.on(near::METHOD, move |requester, (): ()| {
                 std::future::ready(door.expect(requester))
             });
@@ -234,10 +268,10 @@ async fn serve_connection(
         .1
         .peer_certificates()
         .and_then(|chain| chain.first().cloned());
-    let requester = certificate.map(|c| Requester {
-        certificate: Arc::new(c.into_owned()),
-    });
-    let Some(requester) = requester.filter(|requester| requester.is_of(region)) else {
+    let requester = certificate.map(|c| Requester::new(c.into_owned()));
+    let Some(requester) =
+        requester.filter(|requester| requester.is_of(region) || requester.neighbour.is_some())
+    else {
         return tracing::warn!(
             ?peer,
             "refused a certificate that is no process's of this region"

@@ -11,8 +11,9 @@ use quorate_region::PeerRole;
 
 use crate::cli::OfficeOptions;
 use crate::commands::region::left::left_on;
-use crate::commands::region::office::{Heard, Office, patiently};
+use crate::commands::region::office::{Heard, Office};
 use crate::gateway::GatewayRegion;
+use crate::patience::patiently;
 use crate::table::say;
 
 /// Pause between two looks at what is left.

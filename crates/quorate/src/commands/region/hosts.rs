@@ -117,14 +117,18 @@ pub(super) async fn renew(
         generations.issued += 1;
         generations.issued
     };
+    let next = match role {
+        PeerRole::Neighbour(_) => "Run `quorate region link` with this token in that region",
+        _ => "Start the process again with --join and this token",
+    };
     let generation = office.change(&region, issue).await?;
     hand_out(
         &Identity::issue(&office.ca, &office.map, role, generation)?,
         out,
     )?;
-    say(
-        "Start the process again with --join and this token, then refuse the older ones with `quorate region revoke`.",
-    );
+    say(&format!(
+        "{next}, then refuse the older ones with `quorate region revoke`."
+    ));
     Ok(())
 }
 

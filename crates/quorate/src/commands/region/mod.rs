@@ -3,6 +3,7 @@
 mod departure;
 mod hosts;
 mod left;
+mod neighbours;
 mod office;
 mod setup;
 
@@ -21,6 +22,10 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
             process,
             out,
         } => setup::token(&office, process, &out),
+        RegionCommand::Link { office, token } => neighbours::link(&office, &token).await,
+        RegionCommand::Unlink { office, neighbour } => {
+            neighbours::unlink(&office, &neighbour).await
+        }
         RegionCommand::Add { office, node, out } => hosts::add(&office, &node, &out).await,
         RegionCommand::Replace {
             office,

@@ -1,12 +1,11 @@
 //! The folder that a region was made in: its map, its certificate authority, and what it knows of the region's directory.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
-use quorate_control::{CatalogError, DIRECTORY_ID, Session, Txn, retry};
+use quorate_control::{DIRECTORY_ID, Session, Txn, retry};
 use quorate_region::{
     CertificateAuthority, Directory, Identity, KnownDirectory, PeerRole, RegionMap,
 };
@@ -14,13 +13,9 @@ use quorate_region::{
 use crate::cli::{OfficeOptions, ProcessOption};
 use crate::gateway::GatewayRegion;
 use crate::layout::Layout;
+use crate::patience::patiently;
 use crate::region_setup::{load_ca, load_map, save_map};
 use crate::table::say;
-
-/// How long a command waits for a catalog without a quorum: nodes may be starting again.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// Pause before the catalog is asked again.
-const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Where a region's tokens are made.
 pub(super) struct Office {
@@ -47,6 +42,9 @@ impl Office {
                 .node(&node)
                 .with_context(|| format!("{} was laid out without {node}", self.map.region))?;
             return Ok(PeerRole::Node(node));
+        }
+        if let Some(region) = of.neighbour {
+            return Ok(PeerRole::Neighbour(region));
         }
         let name = of.gateway.unwrap_or_else(|| String::from("gateway"));
         Ok(PeerRole::Gateway(name))
@@ -98,22 +96,6 @@ impl Office {
     /// Keeps what the region is made of.
     pub(super) fn save(&self) -> anyhow::Result<()> {
         save_map(&self.layout, &self.map)
-    }
-}
-
-/// Asks the catalog until it has a quorum. What was written without an answer is written again.
-pub(super) async fn patiently<T>(
-    mut ask: impl AsyncFnMut() -> Result<T, CatalogError>,
-) -> Result<T, CatalogError> {
-    let began = Instant::now();
-    loop {
-        match ask().await {
-            Err(CatalogError::Unavailable(why)) if began.elapsed() < PATIENCE => {
-                tracing::debug!(why, "the catalog is asked again");
-                tokio::time::sleep(ASK_AGAIN).await;
-            }
-            answer => return answer,
-        }
     }
 }
 

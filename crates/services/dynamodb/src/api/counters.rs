@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::StatusCode;
 
 /// The operations that are told apart.
-const OPERATIONS: [&str; 47] = [
+const OPERATIONS: [&str; 50] = [
     "BatchExecuteStatement",
     "BatchGetItem",
     "BatchWriteItem",
@@ -38,6 +38,9 @@ const OPERATIONS: [&str; 47] = [
     "ListBackups",
     "ListExports",
     "ListImports",
+    "CreateGlobalTable",
+    "DescribeGlobalTable",
+    "ListGlobalTables",
     "ListStreams",
     "ListTables",
     "ListTagsOfResource",

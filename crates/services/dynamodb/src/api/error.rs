@@ -114,6 +114,13 @@ impl ApiError {
         ))
     }
 
+    /// Things that a global table in strong mode cannot have.
+    pub(crate) fn not_in_strong_mode(things: &str) -> ApiError {
+        ApiError::validation(format!(
+            "{things} are not supported for global tables with MultiRegionConsistency set to STRONG"
+        ))
+    }
+
     /// `InternalServerError`, which SDKs try again: the partition has no quorum, or it is not known what became of the request.
     pub(crate) fn internal(message: impl Into<String>) -> ApiError {
         ApiError {

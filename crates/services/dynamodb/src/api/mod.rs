@@ -5,6 +5,7 @@
 mod constraints;
 mod context;
 mod counters;
+mod default_key;
 mod dispatch;
 mod encoding;
 mod error;
@@ -18,6 +19,7 @@ mod streams;
 mod tables;
 
 pub use counters::{BOUNDS_US, Counters, Counts};
+pub use default_key::DefaultKeyService;
 pub use figures::{NoFigures, PartitionFigures, TableFigures};
 pub use region::DynamoDbRegion;
 pub use service::DynamoDbService;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_base::RegionName;
-use quorate_control::Catalog;
+use quorate_control::{Catalog, Links};
 
 use crate::api::figures::TableFigures;
 use crate::routing::PartitionCalls;
@@ -17,6 +17,8 @@ pub struct DynamoDbRegion {
     pub catalog: Catalog,
     /// Where its items are.
     pub calls: Arc<PartitionCalls>,
+    /// Its ways to other regions.
+    pub links: Arc<Links>,
     /// How much its tables hold.
     pub figures: Arc<dyn TableFigures>,
     /// What was drawn of its tables' throughput.

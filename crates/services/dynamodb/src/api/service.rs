@@ -78,7 +78,7 @@ fn operation(call: &Call) -> Option<&str> {
 }
 
 /// An answer with its headers. The checksum is that of the bytes on the wire.
-fn respond(
+pub(super) fn respond(
     status: StatusCode,
     request_id: &str,
     asked: &HeaderMap,
@@ -120,6 +120,16 @@ fn refusal(error: &FrontDoorError) -> (StatusCode, &'static str) {
     (StatusCode::BAD_REQUEST, code)
 }
 
+pub(super) fn refuse(request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+    let (status, code) = refusal(error);
+    let body = json!({
+        "__type": format!("com.amazon.coral.service#{code}"),
+        "message": error.message,
+    });
+    let body = body.to_string().into_bytes();
+    respond(status, request_id, &HeaderMap::new(), body)
+}
+
 impl Service for DynamoDbService {
     fn signing_name(&self) -> &'static str {
         "dynamodb"
@@ -150,12 +160,6 @@ impl Service for DynamoDbService {
     }
 
     fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        let (status, code) = refusal(error);
-        let body = json!({
-            "__type": format!("com.amazon.coral.service#{code}"),
-            "message": error.message,
-        });
-        let body = body.to_string().into_bytes();
-        respond(status, request_id, &HeaderMap::new(), body)
+        refuse(request_id, error)
     }
 }

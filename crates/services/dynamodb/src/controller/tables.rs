@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! CREATING --place--> (partitions Creating) --all serve--> ACTIVE <--> UPDATING
-//! ACTIVE/UPDATING --DeleteTable--> DELETING --backups ended, partitions removed--> record removed
+//! ACTIVE/UPDATING --DeleteTable--> DELETING --replicas left, backups ended, partitions removed--> record removed
 //!
 //! global index: CREATING --place--> --all serve--> backfilling --all base partitions have filled it--> ACTIVE
 //!               DELETING --partitions removed--> gone
@@ -134,6 +134,11 @@ struct Step<'a> {
 
 impl Step<'_> {
     fn take_apart(&mut self) {
+        if self.record.global.is_some() {
+            // Its partitions must say that other regions have all of its writes, even if it was only just asked for.
+            self.serves_or_place(IndexNumber::TABLE, &self.table.record.throughput);
+            return;
+        }
         if self.record.taps.is_backed_up() {
             return;
         }

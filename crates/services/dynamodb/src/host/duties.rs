@@ -15,11 +15,13 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Stored};
 use quorate_dynamo_store::{Effect, Outcome, WriteOp};
 
+use crate::global::Region;
 use crate::host::heat::HeatLimits;
 use crate::host::known::Known;
 use crate::host::machine::Fate;
 use crate::host::replica::{Described, Replica};
 use crate::host::replicas::Replicas;
+use crate::host::seat::Seat;
 use crate::host::spec::{fed_indexes, ttl_attribute};
 use crate::host::splits::Reason;
 use crate::host::{changes, feed, moves, splits, transactions};
@@ -71,6 +73,8 @@ pub(crate) struct Reach {
     pub(crate) catalog: Catalog,
     /// Other partitions, wherever they are.
     pub(crate) calls: Arc<PartitionCalls>,
+    /// Those of other regions.
+    pub(crate) region: Arc<Region>,
     /// Those of this node.
     pub(crate) replicas: Arc<Replicas>,
     /// How long global indexes are kept behind.
@@ -127,6 +131,10 @@ impl Duties {
             };
             if record.index == IndexNumber::TABLE && !table.record.taps.is_unused() {
                 self.start_trim(&replica, &table.record.taps);
+            }
+            if record.index == IndexNumber::TABLE {
+                let (replica, region) = (replica.clone(), self.reach.region.clone());
+                Seat { replica, region }.look(table, &self.bell);
             }
             if replica.busy.load(Ordering::Acquire) {
                 continue;

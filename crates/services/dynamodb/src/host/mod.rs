@@ -21,6 +21,7 @@ mod partition_host;
 mod removal;
 mod replica;
 mod replicas;
+mod seat;
 mod settling;
 #[doc(hidden)]
 pub mod simulated;

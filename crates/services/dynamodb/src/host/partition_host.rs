@@ -10,11 +10,12 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
 use quorate_consensus::{GroupError, GroupId, Host, Origin, Voter, voter_id};
-use quorate_control::{Catalog, CatalogError, OnEnd, Txn};
+use quorate_control::{Catalog, CatalogError, Links, OnEnd, Txn};
 use quorate_dynamo_store::{Partition, PartitionId, Store, StoreError};
 use quorate_region::transport::{Caller, Requester, Router};
 
 use crate::backups::Site;
+use crate::global::Region;
 use crate::host::duties::{Duties, Reach};
 use crate::host::heat::HeatLimits;
 use crate::host::home;
@@ -23,6 +24,7 @@ use crate::host::machine::{Bells, PartitionMachine, SplitDone};
 use crate::host::removal;
 use crate::host::replica::Replica;
 use crate::host::replicas::Replicas;
+use crate::host::seat::Seat;
 use crate::host::spec::spec_of;
 use crate::messages::{Answer, CENSUS, Census, Counted, Op, PARTITION, Question, Refusal};
 use crate::model::{HomeId, NodeHome, PartitionNumber, PartitionRecord, ReplicaRole, TableRecord};
@@ -73,6 +75,7 @@ pub struct PartitionHost {
     groups: Arc<Host>,
     store: Store,
     calls: Arc<PartitionCalls>,
+    region: Arc<Region>,
     /// What the replicas here are made in.
     home: HomeId,
     replicas: Arc<Replicas>,
@@ -103,10 +106,16 @@ impl PartitionHost {
         let groups = groups.await?;
         let leftovers = leftovers(&store, &groups)?;
         let routes = Arc::new(Routes::new(catalog.view().clone()));
+        let calls = Arc::new(PartitionCalls::new(caller, routes));
         let (splits, split_done) = mpsc::unbounded_channel();
         Ok(Arc::new(PartitionHost {
             config,
-            calls: Arc::new(PartitionCalls::new(caller, routes)),
+            region: Arc::new(Region {
+                catalog: catalog.clone(),
+                calls: calls.clone(),
+                links: Links::new(catalog.view().clone()),
+            }),
+            calls,
             catalog,
             groups,
             store,
@@ -124,6 +133,7 @@ impl PartitionHost {
     /// Answers the calls of other processes.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         self.groups.route(router);
+        self.region.route(router);
         let host = self.clone();
         router.on(PARTITION, move |_: Requester, question: Question| {
             let host = host.clone();
@@ -146,6 +156,10 @@ impl PartitionHost {
             if !is_filled.map_err(|e| Refusal::Unavailable(e.to_string()))? {
                 return Err(Refusal::Invalid(String::from("the table has its items")));
             }
+        }
+        if replica.needs_seat(&question.op).await? {
+            let region = self.region.clone();
+            return Box::pin(Seat { replica, region }.answer(question.op)).await;
         }
         replica.answer(question.op).await
     }
@@ -176,6 +190,12 @@ impl PartitionHost {
             calls: self.calls.clone(),
             archive,
         }
+    }
+
+    /// This node as the place from which other regions are visited.
+    #[must_use]
+    pub fn region(&self) -> Arc<Region> {
+        self.region.clone()
     }
 
     /// What all replicas here are like.
@@ -210,6 +230,7 @@ impl PartitionHost {
             own: self.config.own.node.clone(),
             catalog: self.catalog.clone(),
             calls: self.calls.clone(),
+            region: self.region.clone(),
             replicas: self.replicas.clone(),
             eventual_delay: self.config.eventual_delay,
             stream_retention: self.config.stream_retention,

@@ -8,12 +8,13 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use quorate_base::{NodeId, Revision};
+use quorate_base::{NodeId, Revision, UnixMillis};
 use quorate_consensus::{GroupError, HostedGroup, VoterId};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{Effect, OutboxEntry, Partition, ReadError, ReadItem, SourceId};
 
 use crate::host::heat::Heat;
+use crate::host::seat::SeatState;
 use crate::host::settling::{QUORUM_TIMEOUT, Settled};
 use crate::host::transactions;
 use crate::messages::{Answer, Counted, Freshness, Measured, Op, Refusal};
@@ -42,6 +43,7 @@ pub(crate) struct Replica {
     pub(crate) moves: AtomicBool,
     /// Whether a task brings its taps in line, or removes old changes.
     pub(crate) trims: AtomicBool,
+    pub(crate) seat: SeatState,
     /// When the partition was last found to be too large and not to be split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When it was last found to be hot at one position.
@@ -87,6 +89,7 @@ impl Replica {
             busy: AtomicBool::new(false),
             moves: AtomicBool::new(false),
             trims: AtomicBool::new(false),
+            seat: SeatState::default(),
             indivisible: Mutex::default(),
             indivisible_heat: Mutex::default(),
             heat: Heat::new(Instant::now()),
@@ -153,6 +156,9 @@ impl Replica {
             }
             Op::Changes(op) => Box::pin(self.answer_changes(op)).await,
             Op::Load(writes) => self.load(&writes).await,
+            Op::Peer(..) | Op::Standing(..) => Err(Refusal::Invalid(String::from(
+                "this replica reaches no other region",
+            ))),
             Op::Measure => Ok(Answer::Measured(self.measure())),
             Op::Draw { index, side, draw } => self.draw(index, side, draw),
         }
@@ -216,6 +222,10 @@ impl Replica {
             partition: self.number,
             measured: self.measure(),
             last: progress.last,
+            backlogs: self
+                .seat
+                .progress
+                .backlogs(&self.partition, UnixMillis::now().0),
             matched: matched
                 .filter_map(|(id, at)| Some((node(id)?, at)))
                 .collect(),

@@ -196,7 +196,7 @@ impl Replica {
 }
 
 /// The answer to a write, without what nobody asked for.
-fn wrote(mut answer: WriteAnswer, images: bool) -> Answer {
+pub(super) fn wrote(mut answer: WriteAnswer, images: bool) -> Answer {
     if !images {
         answer.old = None;
         answer.new = None;

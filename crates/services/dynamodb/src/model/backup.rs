@@ -176,6 +176,8 @@ pub enum Filling {
     },
     /// From the import with this id.
     Import(String),
+    /// From the other regions of its global table.
+    Replica,
 }
 
 #[cfg(test)]

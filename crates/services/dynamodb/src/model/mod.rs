@@ -1,19 +1,24 @@
 //! What DynamoDB keeps in the catalog: tables and where their partitions are. Items are never there.
 
 mod backup;
+mod global;
 mod ids;
 mod moves;
 mod partition;
 mod schema;
+mod shared_settings;
 mod table;
 mod taps;
 mod transfer;
 
 pub use backup::{Backup, BackupKind, BackupMoment, BackupState, Filling};
 pub(crate) use backup::{Base, Chain, DAY_MS, DAYS_MAX, LogEnd};
+pub use global::Global;
+pub(crate) use ids::uuid;
 pub use ids::{IdCounter, IndexNumber, PartitionNumber, TableNumber};
 pub use moves::{HomeId, Move, MoveStage, NodeHome, ReplicaRole};
 pub use partition::{HashRange, PartitionRecord, PartitionState};
+pub(crate) use shared_settings::{Overrides, Reads};
 pub use table::{
     AttributeDefinition, Billing, GlobalIndex, IndexStatus, KeyElement, KeyRole, LocalIndex,
     Projection, TableClass, TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,

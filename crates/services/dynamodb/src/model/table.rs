@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::Record;
+use quorate_control::{Record, Stored, Txn};
 use quorate_dynamo_lang::ScalarType;
 
-use crate::model::ids::{IndexNumber, TableNumber};
-use crate::model::{Filling, TableTaps};
+use crate::model::ids::{IdCounter, IndexNumber, TableNumber, uuid};
+use crate::model::{Filling, Global, TableTaps};
 
 /// AWS's `TableStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,6 +223,9 @@ pub struct TableRecord {
     /// Where its first items come from, until it has them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filling: Option<Filling>,
+    /// Its replicas in other regions, while it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub global: Option<Box<Global>>,
 }
 
 impl TableRecord {
@@ -230,6 +233,41 @@ impl TableRecord {
     #[must_use]
     pub fn global_index(&self, name: &str) -> Option<&GlobalIndex> {
         self.global_indexes.iter().find(|index| index.name == name)
+    }
+
+    /// A new table of the same shape, without what AWS never copies to a restored table or a replica.
+    pub(crate) fn copy(&self, filling: Filling, now: UnixMillis) -> TableRecord {
+        TableRecord {
+            table_id: uuid(),
+            status: TableStatus::Creating,
+            created_at: now,
+            class_changed_at: None,
+            deletion_protection: false,
+            tags: BTreeMap::new(),
+            ttl: None,
+            resource_policy: None,
+            resource_policy_revision: 0,
+            taps: TableTaps::default(),
+            filling: Some(filling),
+            global: None,
+            ..self.clone()
+        }
+    }
+
+    /// Gives a new table its number, and returns the transaction that writes it. `with` gives what is written with it.
+    pub(crate) fn insertion(
+        &mut self,
+        name: &str,
+        read: Option<&Stored<IdCounter>>,
+        with: impl FnOnce(&TableRecord) -> Txn,
+    ) -> Txn {
+        let mut counter = read.map(|r| r.record.clone()).unwrap_or_default();
+        self.number = counter.next_table();
+        let txn = with(self).insert(name, self);
+        match read {
+            Some(read) => txn.replace(read, &counter),
+            None => txn.insert(IdCounter::ID, &counter),
+        }
     }
 
     /// Ends its creation. There were no items before its indexes, so they are filled as they are.
@@ -251,6 +289,12 @@ impl TableRecord {
             .map(|key| key.name.as_str())
             .collect();
         self.attributes.retain(|a| used.contains(a.name.as_str()));
+    }
+
+    /// The attribute by which items expire, or are about to.
+    pub(crate) fn expiry_asked(&self) -> Option<&String> {
+        let ttl = self.ttl.as_ref()?;
+        matches!(ttl.status, TtlStatus::Enabling | TtlStatus::Enabled).then_some(&ttl.attribute)
     }
 
     /// The type of a key attribute.

@@ -37,6 +37,27 @@ impl PartitionCalls {
         Ok(extents)
     }
 
+    /// Whether the table has no item. Partitions' own counts are only about right.
+    pub(crate) async fn is_empty(
+        &self,
+        name: &str,
+        table: &TableRecord,
+    ) -> Result<bool, RouteError> {
+        for extent in self.extents(name, table, None).await? {
+            let first = extent.range.first;
+            let op = Op::Changes(ChangeOp::Copy(first.to_be_bytes().to_vec()));
+            match self
+                .repeat(&Destination::within(name, table, first), op)
+                .await?
+            {
+                Answer::Copied(items, _) if items.is_empty() => {}
+                Answer::Copied(..) => return Ok(false),
+                _ => return Err(RouteError::unexpected()),
+            }
+        }
+        Ok(true)
+    }
+
     /// A moment that has every write that was acknowledged before the call, and none that begins after it, whatever the nodes'
     /// clocks say.
     pub(crate) async fn fix_moment(

@@ -38,6 +38,10 @@ pub(crate) fn refused_write(e: NotWritten, show_old: bool) -> ApiError {
             "TransactionConflictException",
             "Transaction is ongoing for the item",
         ),
+        NotWritten::ReplicatedConflict => ApiError::dynamodb(
+            "ReplicatedWriteConflictException",
+            "One or more items in this request are being modified by a request in another Region.",
+        ),
         NotWritten::CollectionFull => ApiError::dynamodb(
             "ItemCollectionSizeLimitExceededException",
             "Collection size exceeded.",

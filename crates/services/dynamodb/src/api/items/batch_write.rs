@@ -166,7 +166,7 @@ async fn write_all(
                 }
             }
             // The caller is to write it again, as after throttling.
-            Ok(Answer::NotWritten(NotWritten::Conflict))
+            Ok(Answer::NotWritten(NotWritten::Conflict | NotWritten::ReplicatedConflict))
             | Err(RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
                 part.left.push(again(&one.write));
             }

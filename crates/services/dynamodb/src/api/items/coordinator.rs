@@ -288,7 +288,7 @@ fn reason(refused: Option<NotWritten>, show_old: bool) -> (&'static str, Map<Str
             }
             "ConditionalCheckFailed"
         }
-        Some(NotWritten::Conflict) => {
+        Some(NotWritten::Conflict | NotWritten::ReplicatedConflict) => {
             say("Transaction is ongoing for the item");
             "TransactionConflict"
         }

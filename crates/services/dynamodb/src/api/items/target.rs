@@ -10,20 +10,30 @@ use crate::api::error::ApiError;
 use crate::model::{IndexNumber, TableStatus};
 use crate::routing::{Position, TableRoute};
 
+const TRANSACTIONS: [&str; 3] = [
+    "TransactWriteItems",
+    "TransactGetItems",
+    "ExecuteTransaction",
+];
+
 /// The table of an operation on items.
 ///
 /// # Errors
-/// `ResourceNotFoundException` when it is not there, not yet or not any more.
+/// `ResourceNotFoundException` when it is not there, not yet or not any more; `ValidationException` for a transaction in strong mode.
 pub(crate) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
     let found = context.region.calls.table(name)?;
-    found
+    let found = found
         .filter(|t| {
             matches!(
                 t.table.record.status,
                 TableStatus::Active | TableStatus::Updating
             )
         })
-        .ok_or_else(ApiError::no_table)
+        .ok_or_else(ApiError::no_table)?;
+    if found.table.record.is_strong() && TRANSACTIONS.contains(&context.operation) {
+        return Err(ApiError::not_in_strong_mode("Transactions"));
+    }
+    Ok(found)
 }
 
 /// Where the item of that key is. The key was checked before.

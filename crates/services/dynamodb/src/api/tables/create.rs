@@ -1,8 +1,7 @@
 //! `CreateTable`.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
-use rand::Rng;
+use quorate_control::{Txn, retry};
 use serde_json::{Value, json};
 
 use crate::api::constraints::{
@@ -18,6 +17,7 @@ use crate::api::tables::request::{
 use crate::api::tables::rules::{self, Owner, Unfinished};
 use crate::model::{
     Billing, IdCounter, KeyElement, TableClass, TableNumber, TableRecord, TableStatus, TableTaps,
+    uuid,
 };
 
 /// Elements of a table's key and of a local index's.
@@ -163,13 +163,14 @@ impl<'j> Request<'j> {
             resource_policy_revision: u64::from(self.policy.is_some()),
             taps,
             filling: None,
+            global: None,
         })
     }
 
     fn refuse_global(&self) -> Result<(), ApiError> {
         match self.of_global_table {
             Some(name) => Err(ApiError::invalid(format_args!(
-                "This region does not offer global tables: {name} must not be specified"
+                "This region does not offer global tables across accounts: {name} must not be specified"
             ))),
             None => Ok(()),
         }
@@ -210,29 +211,8 @@ pub(super) async fn insert(
             format!("Table already exists: {name}"),
         )));
     }
-    let read: Option<Stored<IdCounter>> = catalog.read(IdCounter::ID).await?;
-    let mut counter = read.as_ref().map(|r| r.record.clone()).unwrap_or_default();
-    record.number = counter.next_table();
-    let txn = with(&record).insert(name, &record);
-    let txn = match &read {
-        Some(read) => txn.replace(read, &counter),
-        None => txn.insert(IdCounter::ID, &counter),
-    };
+    let counter = catalog.read(IdCounter::ID).await?;
+    let txn = record.insertion(name, counter.as_ref(), with);
     catalog.commit(txn).await?;
     Ok(record)
-}
-
-/// A random UUID, version 4.
-pub(super) fn uuid() -> String {
-    let random: u128 = rand::rng().random();
-    let fixed = (random & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62);
-    let hex = format!("{fixed:032x}");
-    let parts = [
-        &hex[..8],
-        &hex[8..12],
-        &hex[12..16],
-        &hex[16..20],
-        &hex[20..],
-    ];
-    parts.join("-")
 }

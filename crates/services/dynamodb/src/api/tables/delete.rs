@@ -8,6 +8,7 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::api::tables::read::named_table;
+use crate::api::tables::replicas;
 use crate::model::{Filling, IndexStatus, TableRecord, TableStatus};
 
 /// `DeleteTable`: the controller takes the table apart afterwards.
@@ -19,6 +20,10 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
         let mut record = read.record.clone();
         record.status = TableStatus::Deleting;
         record.filling = None;
+        if let Some(global) = &mut record.global {
+            replicas::check_deletion(name, global, global.group.own)?;
+            global.group.delete(global.group.own);
+        }
         let txn = Txn::new().replace(&read, &record);
         context.catalog().commit(txn).await?;
         Ok::<_, Attempt>(record)
@@ -51,10 +56,7 @@ fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
         TableStatus::Updating | TableStatus::Active => {}
     }
     if table.deletion_protection {
-        return Err(ApiError::validation(
-            "Resource cannot be deleted as it is currently protected against deletion. Disable deletion protection \
-             first.",
-        ));
+        return Err(protected());
     }
     let busy = |index: &crate::model::GlobalIndex| index.status != IndexStatus::Active;
     if table.global_indexes.iter().any(busy) {
@@ -68,4 +70,11 @@ fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
         )));
     }
     Ok(())
+}
+
+pub(super) fn protected() -> ApiError {
+    ApiError::validation(
+        "Resource cannot be deleted as it is currently protected against deletion. Disable deletion protection \
+             first.",
+    )
 }

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use crate::api::context::Context;
 use crate::api::shown::{present, seconds};
 use crate::api::streams::{label, stream_arn, view_name};
+use crate::api::tables::replicas;
 use crate::api::tables::rules::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
 use crate::model::{
     Billing, DAY_MS, Filling, GlobalIndex, IndexNumber, IndexStatus, KeyElement, KeyRole,
@@ -64,6 +65,7 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
         put("RestoreSummary", present(summary));
     }
     optional(table, &mut shown);
+    replicas::describe(context, name, table, &mut shown);
     if table.status != TableStatus::Deleting {
         indexes(context, &arn, table, &mut shown);
     }
@@ -100,6 +102,14 @@ pub(super) fn billing_mode(billing: Billing) -> &'static str {
     }
 }
 
+/// AWS's word for a table's class.
+pub(super) fn class_name(class: TableClass) -> &'static str {
+    match class {
+        TableClass::Standard => "STANDARD",
+        TableClass::InfrequentAccess => "STANDARD_INFREQUENT_ACCESS",
+    }
+}
+
 /// How often throughput was lowered today (UTC).
 pub(super) fn decreases_today(throughput: &Throughput, now: UnixMillis) -> u32 {
     match throughput.decreased_at {
@@ -124,11 +134,7 @@ fn optional(table: &TableRecord, shown: &mut Map<String, Value>) {
         put("OnDemandThroughput", on_demand);
     }
     if table.class == TableClass::InfrequentAccess || table.class_changed_at.is_some() {
-        let class = match table.class {
-            TableClass::Standard => "STANDARD",
-            TableClass::InfrequentAccess => "STANDARD_INFREQUENT_ACCESS",
-        };
-        let mut summary = json!({ "TableClass": class });
+        let mut summary = json!({ "TableClass": class_name(table.class) });
         if let Some(at) = table.class_changed_at {
             summary["LastUpdateDateTime"] = seconds(at);
         }

@@ -8,7 +8,7 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::tables::backups::transfer::{EXPORTS, IMPORTS};
 use crate::api::tables::backups::{asked, continuous, export, import, restore};
-use crate::api::tables::{create, delete, information, policy, read, tags, ttl, update};
+use crate::api::tables::{create, delete, information, policy, read, replicas, tags, ttl, update};
 
 /// Runs a table operation; `None` when the name is none of them.
 pub(crate) async fn dispatch(
@@ -54,6 +54,9 @@ const OPERATIONS: &[&str] = &[
     "ImportTable",
     "DescribeImport",
     "ListImports",
+    "CreateGlobalTable",
+    "DescribeGlobalTable",
+    "ListGlobalTables",
 ];
 
 async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
@@ -89,6 +92,9 @@ async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Ve
         "ImportTable" => import::import(context, &fields, bytes).await,
         "DescribeImport" => IMPORTS.describe(context, &fields).await,
         "ListImports" => IMPORTS.list(context, &fields).await,
+        "CreateGlobalTable" | "DescribeGlobalTable" | "ListGlobalTables" => {
+            replicas::answer_legacy(operation, &fields)
+        }
         _ => Err(ApiError::unknown_operation()),
     };
     answer.map(|answer: Value| answer.to_string().into_bytes())

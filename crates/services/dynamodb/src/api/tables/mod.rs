@@ -10,6 +10,7 @@ mod dispatch;
 mod information;
 mod policy;
 mod read;
+mod replicas;
 mod request;
 mod resource;
 mod rules;

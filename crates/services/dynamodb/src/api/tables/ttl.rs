@@ -11,6 +11,7 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::status;
 use crate::api::tables::read::named_table;
+use crate::api::tables::replicas;
 use crate::model::{TableRecord, TableStatus, TimeToLive, TtlStatus};
 
 const NAME_LENGTH_MAX: usize = 255;
@@ -60,6 +61,7 @@ async fn switch(
     let ttl = switched(name, &read.record, attribute, enabled)?;
     let mut record = read.record.clone();
     record.ttl = Some(ttl);
+    replicas::check_settings(&mut record, &read.record)?;
     let txn = Txn::new().replace(&read, &record);
     context.catalog().commit(txn).await?;
     Ok(())

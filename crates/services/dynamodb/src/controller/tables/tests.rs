@@ -49,6 +49,7 @@ fn table(status: TableStatus) -> TableRecord {
         resource_policy_revision: 0,
         taps: Default::default(),
         filling: None,
+        global: None,
     }
 }
 

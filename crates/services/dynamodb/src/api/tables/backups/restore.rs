@@ -1,7 +1,5 @@
 //! `RestoreTableFromBackup` and `RestoreTableToPointInTime`.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -12,13 +10,13 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::backups::asked;
 use crate::api::tables::backups::continuous::Recoverable;
-use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert, uuid};
+use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert};
 use crate::api::tables::describe::table_description;
 use crate::api::tables::request::{IndexRequest, KeyRequest, SseRequest, Units, check_billing};
 use crate::api::tables::rules::{self, Owner};
 use crate::model::{
     Backup, BackupMoment, BackupState, Billing, Filling, IndexStatus, KeyElement, TableClass,
-    TableRecord, TableStatus, TableTaps, Throughput,
+    TableRecord, Throughput,
 };
 
 pub(in crate::api::tables) async fn from_backup(
@@ -190,9 +188,6 @@ impl<'j> Target<'j> {
         };
         let now = UnixMillis::now();
         let mut record = TableRecord {
-            table_id: uuid(),
-            status: TableStatus::Creating,
-            created_at: now,
             billing,
             on_demand_since: (billing == Billing::PayPerRequest).then_some(now),
             throughput: throughput(
@@ -202,15 +197,7 @@ impl<'j> Target<'j> {
                 self.on_demand,
             )?,
             class: TableClass::Standard,
-            class_changed_at: None,
-            deletion_protection: false,
-            tags: BTreeMap::new(),
-            ttl: None,
-            resource_policy: None,
-            resource_policy_revision: 0,
-            taps: TableTaps::default(),
-            filling: Some(filling),
-            ..source.clone()
+            ..source.copy(filling, now)
         };
         if let Some(sse) = &self.sse {
             record.sse_key_arn = rules::sse(context, sse)?;

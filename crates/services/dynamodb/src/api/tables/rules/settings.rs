@@ -1,6 +1,7 @@
 //! Class, encryption and streams.
 
 use crate::api::context::Context;
+use crate::api::default_key::DEFAULT_KEY;
 use crate::api::error::ApiError;
 use crate::api::streams::view_of;
 use crate::api::tables::request::{SseRequest, StreamRequest};
@@ -41,7 +42,7 @@ pub(in crate::api::tables) fn sse(
         (None, Some(_)) => Err(ApiError::invalid(
             "SSEType KMS is required if KMSMasterKeyId is specified",
         )),
-        (_, key) => Ok(Some(key_arn(context, key.unwrap_or("alias/aws/dynamodb")))),
+        (_, key) => Ok(Some(key_arn(context, key.unwrap_or(DEFAULT_KEY)))),
     }
 }
 

@@ -164,8 +164,7 @@ async fn a_body_that_is_not_json_has_an_error_without_a_message() {
 async fn operations_that_are_not_offered_are_unknown() {
     let world = World::new();
     for operation in [
-        "CreateGlobalTable",
-        "ListGlobalTables",
+        "UpdateGlobalTableSettings",
         "DescribeKinesisStreamingDestination",
         "DescribeContributorInsights",
         "Nonsense",

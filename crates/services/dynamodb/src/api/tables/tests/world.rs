@@ -28,6 +28,7 @@ impl World {
     pub(super) fn new() -> World {
         let catalog = Catalog::in_memory();
         let region = DynamoDbRegion {
+            links: quorate_control::Links::new(catalog.view().clone()),
             name: "us-east-1".parse().unwrap(),
             catalog: catalog.clone(),
             calls: Arc::new(calls(&catalog)),

@@ -8,11 +8,6 @@ use crate::api::tables::update::request::Request;
 
 /// Holds the request against itself.
 pub(super) fn check(request: &Request<'_>) -> Result<(), ApiError> {
-    if request.global {
-        return Err(ApiError::invalid(
-            "This region does not offer global tables: replicas and their settings cannot be changed",
-        ));
-    }
     something(request)?;
     if request.indexes.as_ref().is_some_and(Vec::is_empty) {
         return Err(ApiError::invalid(
@@ -28,7 +23,7 @@ pub(super) fn check(request: &Request<'_>) -> Result<(), ApiError> {
 }
 
 /// Whether each member that changes something is there; indexes only where there is one.
-fn present(request: &Request<'_>) -> [(&'static str, bool); 9] {
+fn present(request: &Request<'_>) -> [(&'static str, bool); 11] {
     [
         ("provisioned", request.provisioned.is_some()),
         ("billing", request.billing.is_some()),
@@ -39,6 +34,11 @@ fn present(request: &Request<'_>) -> [(&'static str, bool); 9] {
         ("on demand", request.on_demand.is_some()),
         ("warm", request.warm.is_some()),
         ("class", request.class.is_some()),
+        ("replicas", request.replicas.is_some()),
+        (
+            "disassociation",
+            request.disassociation_protection.is_some(),
+        ),
     ]
 }
 
@@ -92,6 +92,8 @@ fn alone(request: &Request<'_>) -> Result<(), ApiError> {
         }
         Ok(())
     };
+    only("replicas", "Replica modification")?;
+    only("disassociation", "DisassociationProtection modification")?;
     only("sse", "Server-Side Encryption modification")?;
     only("class", "TableClass modification")?;
     only("deletion protection", "DeletionProtection modification")?;

@@ -20,6 +20,7 @@ use crate::api::constraints::{Body, table_of};
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
+use crate::api::tables::replicas;
 use crate::api::tables::update::request::Request;
 use crate::model::{TableRecord, TableStatus};
 
@@ -30,6 +31,10 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     combination::check(&request)?;
     body.fields().all_known()?;
     let name = table_of(context, request.table_name.unwrap_or_default())?;
+    if let Some(asked) = &request.replicas {
+        let record = replicas::update(context, name, asked).await?;
+        return Ok(json!({ "TableDescription": table_description(context, name, &record) }));
+    }
     let record = retry(|| async {
         let read = context.table(name).await?;
         let change = Change {
@@ -70,6 +75,7 @@ impl Change<'_> {
         self.change_settings(&mut record)?;
         self.change_billing(&mut record)?;
         self.change_indexes(&mut record)?;
+        replicas::check_settings(&mut record, table)?;
         Ok(record)
     }
 }

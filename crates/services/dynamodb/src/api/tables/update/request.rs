@@ -2,6 +2,7 @@
 
 use crate::api::constraints::{Fields, Place, Violations, check_table_name, required_table_name};
 use crate::api::error::ApiError;
+use crate::api::tables::replicas::ReplicaRequest;
 use crate::api::tables::request::{
     AttributeRequest, IndexRequest, SseRequest, StreamRequest, Units, check_attributes,
     check_billing, check_index_name, read_attributes,
@@ -23,8 +24,8 @@ pub(super) struct Request<'j> {
     pub(super) deletion_protection: Option<bool>,
     pub(super) on_demand: Option<Units>,
     pub(super) warm: Option<Units>,
-    /// Whether anything of a global table is asked for.
-    pub(super) global: bool,
+    pub(super) replicas: Option<ReplicaRequest>,
+    pub(super) disassociation_protection: Option<bool>,
 }
 
 /// One of `GlobalSecondaryIndexUpdates`: what is to be done, of which exactly one may be there. An update is an index
@@ -85,12 +86,6 @@ impl<'j> Request<'j> {
         let indexes =
             fields.structures("GlobalSecondaryIndexUpdates", "GlobalSecondaryIndexUpdate")?;
         let indexes = indexes.map(|list| list.iter().map(IndexUpdate::read).collect());
-        let globals = [
-            "ReplicaUpdates",
-            "MultiRegionConsistency",
-            "GlobalTableWitnessUpdates",
-            "GlobalTableSettingsReplicationMode",
-        ];
         Ok(Request {
             table_name: fields.string("TableName")?,
             attributes: read_attributes(fields)?,
@@ -103,7 +98,8 @@ impl<'j> Request<'j> {
             deletion_protection: fields.boolean("DeletionProtectionEnabled")?,
             on_demand: Units::on_demand(fields)?,
             warm: Units::warm(fields)?,
-            global: globals.iter().any(|name| fields.get(name).is_some()),
+            replicas: ReplicaRequest::read(fields)?,
+            disassociation_protection: fields.boolean("DisassociationProtectionEnabled")?,
         })
     }
 

@@ -27,6 +27,18 @@ impl Change<'_> {
         if let Some(protection) = self.request.deletion_protection {
             record.deletion_protection = protection;
         }
+        if let Some(protection) = self.request.disassociation_protection {
+            let global = record
+                .global
+                .as_mut()
+                .filter(|global| !global.group.is_strong);
+            let refused = || {
+                ApiError::invalid(
+                    "DisassociationProtectionEnabled requires a global table with eventual consistency",
+                )
+            };
+            global.ok_or_else(refused)?.is_protected = protection;
+        }
         match &self.request.stream {
             Some(request) => self.change_stream(request, record),
             None => Ok(()),

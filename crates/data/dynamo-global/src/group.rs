@@ -1,0 +1,157 @@
+//! The members of a global table, as one region knows them. Pure.
+//!
+//! No region is above the others. A member's state only moves forward, so two lists merge to the same one in any order.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::RegionName;
+use quorate_dynamo_store::{MemberId, Plan, Stance};
+
+/// How far a member is, in the order in which it may get there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum MemberState {
+    /// It is being filled, and serves nobody.
+    Creating,
+    /// It serves.
+    Active,
+    /// It sends what it still owes.
+    Leaving,
+    /// Its region has another table of that name.
+    Failed,
+    /// It has left, or was given up.
+    Gone,
+}
+
+/// One region's replica.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    /// Where it is.
+    pub region: RegionName,
+    /// How far it is.
+    pub state: MemberState,
+    /// Whether it votes and serves nobody.
+    pub is_witness: bool,
+    /// Whether its table is deleted once it has left.
+    pub deletes: bool,
+}
+
+impl Member {
+    /// A replica that clients use.
+    #[must_use]
+    pub fn new(region: RegionName, state: MemberState) -> Member {
+        Member {
+            region,
+            state,
+            is_witness: false,
+            deletes: false,
+        }
+    }
+
+    /// Whether it sends and receives.
+    #[must_use]
+    pub fn takes_part(&self) -> bool {
+        self.state <= MemberState::Leaving
+    }
+}
+
+/// All members that there ever were.
+pub type Members = BTreeMap<MemberId, Member>;
+
+/// A global table, seen from one member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    /// That member.
+    pub own: MemberId,
+    /// Whether a write needs a second region.
+    pub is_strong: bool,
+    /// All of them.
+    pub members: Members,
+}
+
+impl Group {
+    /// This region's member.
+    #[must_use]
+    pub fn here(&self) -> &Member {
+        &self.members[&self.own]
+    }
+
+    /// The other members that send and receive.
+    #[must_use]
+    pub fn peers(&self) -> BTreeSet<MemberId> {
+        self.others()
+            .filter(|(_, member)| member.takes_part())
+            .map(|(id, _)| id)
+            .collect()
+    }
+
+    /// The other members that users are told of.
+    pub fn others(&self) -> impl Iterator<Item = (MemberId, &Member)> {
+        let all = self.members.iter().map(|(id, member)| (*id, member));
+        all.filter(|(id, member)| *id != self.own && member.state != MemberState::Gone)
+    }
+
+    /// Whether a member is in that state.
+    #[must_use]
+    pub fn has(&self, state: MemberState) -> bool {
+        self.members.values().any(|member| member.state == state)
+    }
+
+    /// Whether a member comes or goes.
+    #[must_use]
+    pub fn is_changing(&self) -> bool {
+        self.has(MemberState::Creating)
+            || self.has(MemberState::Leaving)
+            || !self.here().takes_part()
+            || self.others().next().is_none()
+    }
+
+    /// Takes over what another region knows.
+    pub fn merge(&mut self, told: &Members) {
+        for (id, told) in told {
+            let known = self.members.entry(*id).or_insert_with(|| told.clone());
+            known.state = known.state.max(told.state);
+            known.deletes |= told.deletes;
+        }
+    }
+
+    /// Moves a member forward, unless it is further.
+    pub fn advance(&mut self, id: MemberId, state: MemberState) {
+        if let Some(member) = self.members.get_mut(&id) {
+            member.state = member.state.max(state);
+        }
+    }
+
+    /// Has a member leave and delete its table.
+    pub fn delete(&mut self, id: MemberId) {
+        if let Some(member) = self.members.get_mut(&id) {
+            member.deletes = true;
+            member.state = if member.takes_part() {
+                MemberState::Leaving
+            } else {
+                MemberState::Gone
+            };
+        }
+    }
+
+    /// What this region's partitions are to go by.
+    #[must_use]
+    pub fn plan(&self) -> Plan {
+        let (here, peers) = (self.here(), self.peers());
+        let stance = if here.deletes {
+            Stance::Closed
+        } else if here.state > MemberState::Active || peers.is_empty() {
+            Stance::Apart
+        } else {
+            Stance::Open
+        };
+        Plan {
+            own: self.own,
+            departed: self.members.len() - peers.len() - 1,
+            is_strong: self.is_strong && !peers.is_empty(),
+            peers,
+            stance,
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! One region's attempts to have a version of an item chosen: CASPaxos (Rystsov, 2018), with the three regions as acceptors.
+//!
+//! The proposer's own region is in every quorum, so both phases fit into one round trip. It promises at home and makes its offer
+//! from what it finds there. A peer that has accepted nothing later would have led to the same offer, so it promises and accepts at
+//! once. The own region accepts last, and the version is chosen with that.
+
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, timeout};
+
+use quorate_dynamo_store::{Ballot, ItemKey, ShareEffect, Stance, Version};
+
+use crate::leader::{Leader, Trouble};
+use crate::messages::{Ask, Reply};
+
+/// The shortest pause after a lost round.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+
+pub(crate) struct Proposer<'a, L> {
+    leader: &'a L,
+    key: &'a ItemKey,
+    /// The highest promise and the latest version that peers have told of.
+    promised: Ballot,
+    latest: Option<Version>,
+    round_trip: Duration,
+    lost: u32,
+    /// Whether a peer was seen to make an offer at the same time.
+    met_another: bool,
+}
+
+impl<'a, L: Leader> Proposer<'a, L> {
+    pub(crate) fn new(leader: &'a L, key: &'a ItemKey) -> Self {
+        Proposer {
+            leader,
+            key,
+            promised: Ballot::default(),
+            latest: None,
+            round_trip: PAUSE_MIN,
+            lost: 0,
+            met_another: false,
+        }
+    }
+
+    /// Whether another region is at work on the item. One lost round may only mean that this region was behind.
+    pub(crate) fn is_contested(&self) -> bool {
+        self.met_another || self.lost > 1
+    }
+
+    /// A new ballot, and the version that its offer must be made from; none when another ballot came between.
+    pub(crate) async fn promise(&self) -> Result<Option<(Ballot, Version)>, Trouble> {
+        let partition = self.leader.partition();
+        let plan = partition.sharing().plan;
+        if !plan.is_strong || plan.stance != Stance::Open {
+            return Err(Trouble::unavailable(
+                "the global table is being taken apart",
+            ));
+        }
+        let round = partition
+            .register(self.key)?
+            .promised
+            .max(self.promised)
+            .round
+            + 1;
+        let ballot = Ballot {
+            round,
+            member: plan.own,
+        };
+        if !self
+            .leader
+            .commit(ShareEffect::Promise(self.key.clone(), ballot), None)
+            .await?
+        {
+            return Ok(None);
+        }
+        let own = partition.register(self.key)?;
+        let later = self
+            .latest
+            .clone()
+            .filter(|told| told.lineage.ballot > own.accepted.lineage.ballot);
+        Ok((own.promised == ballot).then(|| (ballot, later.unwrap_or(own.accepted))))
+    }
+
+    /// Offers a version that still has the ballot of its base. True when it is chosen; otherwise it may yet be.
+    pub(crate) async fn offer(
+        &mut self,
+        ballot: Ballot,
+        mut version: Version,
+    ) -> Result<bool, Trouble> {
+        let (leader, began) = (self.leader, Instant::now());
+        let base = std::mem::replace(&mut version.lineage.ballot, ballot);
+        let ask = Ask::Accept(base, version.clone());
+        let mut replies = ask_all(leader, &ask);
+        let first = first_reply(&mut replies).await?;
+        self.round_trip = began.elapsed().max(PAUSE_MIN);
+        if matches!(first, Reply::Accepted) {
+            let hold = leader.hold(std::slice::from_ref(self.key)).await?;
+            let effect = leader
+                .partition()
+                .choose(leader.now_ms(), version, &hold.latch)?;
+            if leader.commit(effect, Some(hold)).await? {
+                return Ok(true);
+            }
+        }
+        self.learn(first);
+        if let Ok(Some(Ok(second))) = timeout(self.round_trip / 2, replies.next()).await {
+            self.learn(second);
+        }
+        self.lost += 1;
+        if self.is_contested() {
+            // The other region gets the time to finish, and to say so.
+            sleep(self.round_trip + leader.jitter(self.round_trip * self.lost)).await;
+        }
+        Ok(false)
+    }
+
+    fn learn(&mut self, reply: Reply) {
+        if let Reply::Outvoted(promised, accepted) = reply {
+            self.promised = self.promised.max(promised);
+            self.met_another |= promised > accepted.lineage.ballot;
+            self.latest = self
+                .latest
+                .take()
+                .into_iter()
+                .chain([accepted])
+                .max_by_key(|version| version.lineage.ballot);
+        }
+    }
+}
+
+pub(crate) fn ask_all(
+    leader: &impl Leader,
+    ask: &Ask,
+) -> FuturesUnordered<impl Future<Output = Result<Reply, Trouble>>> {
+    leader
+        .partition()
+        .sharing()
+        .plan
+        .peers
+        .into_iter()
+        .map(|peer| leader.ask(peer, ask))
+        .collect()
+}
+
+/// The reply of the quickest region that gives one.
+pub(crate) async fn first_reply(
+    replies: &mut FuturesUnordered<impl Future<Output = Result<Reply, Trouble>>>,
+) -> Result<Reply, Trouble> {
+    let mut whys = Vec::new();
+    while let Some(reply) = replies.next().await {
+        match reply {
+            Ok(reply) => return Ok(reply),
+            Err(trouble) => whys.push(trouble.to_string()),
+        }
+    }
+    Err(Trouble::Unavailable(format!(
+        "no other region answers: {}",
+        whys.join("; ")
+    )))
+}

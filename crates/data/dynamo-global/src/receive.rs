@@ -1,0 +1,110 @@
+//! How a region answers another one's partitions.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+
+use quorate_dynamo_store::{ItemKey, MemberId, PartitionId, ShareEffect, Version};
+
+use crate::leader::{Leader, Trouble};
+use crate::messages::{Ask, Reply};
+use crate::standing::{Standing, Word};
+
+/// One region's replica of a global table, as any of its nodes reaches it.
+pub trait Table: Sync {
+    /// The partition that is believed to have a position.
+    fn partition_at(&self, position: u64) -> Option<PartitionId>;
+
+    /// Has the leader at a position run [`answer`].
+    fn answer_at(
+        &self,
+        position: u64,
+        from: MemberId,
+        ask: Ask,
+    ) -> impl Future<Output = Result<Reply, Trouble>> + Send;
+
+    /// Has the leader at a position run [`standing`](crate::standing()).
+    fn standing_at(
+        &self,
+        position: u64,
+        word: &Word,
+    ) -> impl Future<Output = Result<(Standing, u64), Trouble>> + Send;
+}
+
+/// Brings a question to the partitions that it is about. Regions cut their partitions differently.
+///
+/// # Errors
+/// When one of them does not answer.
+pub async fn deliver(table: &impl Table, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+    let versions = match ask {
+        Ask::Take(versions) => versions,
+        Ask::Accept(_, ref version) => {
+            return table.answer_at(version.key.position(), from, ask).await;
+        }
+        Ask::Recent(ref span) => return table.answer_at(span.position(), from, ask).await,
+    };
+    let mut shares: BTreeMap<_, Vec<Version>> = BTreeMap::new();
+    for version in versions {
+        shares
+            .entry(table.partition_at(version.key.position()))
+            .or_default()
+            .push(version);
+    }
+    let taken = shares
+        .into_values()
+        .map(|share| table.answer_at(share[0].key.position(), from, Ask::Take(share)));
+    let mut left = Vec::new();
+    for reply in join_all(taken).await {
+        match reply? {
+            Reply::Left(keys) => left.extend(keys),
+            _ => return Err(Trouble::unexpected()),
+        }
+    }
+    Ok(Reply::Left(left))
+}
+
+/// Answers at one partition.
+///
+/// # Errors
+/// When the caller is no peer, or the partition has no quorum.
+pub async fn answer(leader: &impl Leader, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+    let partition = leader.partition();
+    leader.confirm().await?;
+    if !partition.sharing().peers.contains_key(&from) {
+        return Err(Trouble::unavailable(
+            "the other region does not count this one as a replica",
+        ));
+    }
+    match ask {
+        Ask::Take(versions) => take(leader, from, &versions).await.map(Reply::Left),
+        Ask::Accept(base, version) => {
+            let key = version.key.clone();
+            if leader
+                .commit(ShareEffect::Accept { base, version }, None)
+                .await?
+            {
+                return Ok(Reply::Accepted);
+            }
+            let register = partition.register(&key)?;
+            Ok(Reply::Outvoted(register.promised, register.accepted))
+        }
+        Ask::Recent(span) => Ok(Reply::Recent(partition.recent(&span)?)),
+    }
+}
+
+async fn take(
+    leader: &impl Leader,
+    from: MemberId,
+    versions: &[Version],
+) -> Result<Vec<ItemKey>, Trouble> {
+    let keys: Vec<ItemKey> = versions.iter().map(|version| version.key.clone()).collect();
+    let hold = leader.hold(&keys).await?;
+    let (effect, left) = leader
+        .partition()
+        .merge(leader.now_ms(), from, versions, &hold.latch)?;
+    let Some(effect) = effect else {
+        return Ok(left);
+    };
+    let is_taken = leader.commit(effect, Some(hold)).await?;
+    Ok(if is_taken { left } else { keys })
+}

@@ -1,0 +1,141 @@
+//! One region's look at all others: members come and go by it, and the horizon moves.
+
+use futures_util::future::join_all;
+
+use quorate_dynamo_store::{MemberId, Time};
+
+use crate::group::{Group, MemberState, Members};
+use crate::leader::Trouble;
+use crate::standing::Standing;
+
+/// What a visit to another region brings.
+#[derive(Debug, Clone)]
+pub enum Heard {
+    /// The region does not have that member, and will not make it.
+    Absent,
+    /// The members that it knows after the visit, and its standing under them if all its partitions answered.
+    Present(Members, Option<Standing>),
+}
+
+/// What speaks for one region's replica. Two may run at once.
+pub trait Envoy: Sync {
+    /// Takes over what is further in these members, durably. Returns the newest state.
+    fn merge(&self, members: &Members) -> impl Future<Output = Result<Group, Trouble>> + Send;
+
+    /// Has a peer merge the members. A region makes its replica when it hears of it as being created.
+    fn visit(
+        &self,
+        peer: MemberId,
+        group: &Group,
+    ) -> impl Future<Output = Result<Heard, Trouble>> + Send;
+
+    /// Runs [`table_standing`](crate::table_standing) under the newest plan.
+    fn settle(
+        &self,
+        clock: Time,
+        horizon: Time,
+    ) -> impl Future<Output = Result<Standing, Trouble>> + Send;
+
+    /// Makes the table one of this region alone, or deletes it; unless the group has changed.
+    fn depart(&self, group: &Group) -> impl Future<Output = Result<(), Trouble>> + Send;
+}
+
+/// What one round leaves for the next. It may be forgotten at any time.
+#[derive(Default)]
+pub struct Rounds {
+    /// What these members had delivered. It becomes the horizon when all of them say afterwards that they know of no newcomer:
+    /// a copy for one could hold an item whose delete has arrived since.
+    delivered: Option<(Members, Time)>,
+    clock: Time,
+}
+
+impl Rounds {
+    /// One round.
+    ///
+    /// # Errors
+    /// When this region, or one of the others, did not answer. What the rest said is kept.
+    pub async fn next(&mut self, envoy: &impl Envoy) -> Result<(), Trouble> {
+        let group = envoy.merge(&Members::new()).await?;
+        let visits = group
+            .peers()
+            .into_iter()
+            .map(|peer| visit(envoy, peer, &group));
+        let standings: Vec<_> = join_all(visits)
+            .await
+            .into_iter()
+            .collect::<Result<_, _>>()?;
+        let is_needless = standings.is_empty()
+            && (group.here().state != MemberState::Active || group.others().next().is_none());
+        if is_needless || !group.here().takes_part() {
+            return envoy.depart(&group).await;
+        }
+        let Some(others) = standings.into_iter().collect::<Option<Vec<Standing>>>() else {
+            return Ok(());
+        };
+        let horizon = self
+            .delivered
+            .take()
+            .filter(|(members, _)| *members == group.members)
+            .map(|(_, time)| time);
+        // Partitions that nobody writes would hold the horizon back, and a newcomer's writes must lie above it.
+        let clock = others
+            .iter()
+            .map(|other| other.clock)
+            .fold(self.clock, Time::max);
+        let own = envoy.settle(clock, horizon.unwrap_or_default()).await?;
+        self.clock = own.clock;
+        self.delivered = Some((
+            group.members.clone(),
+            others
+                .iter()
+                .map(|other| other.delivered)
+                .fold(own.delivered, Time::min),
+        ));
+        if let Some(state) = decide_step(&group, &own, &others) {
+            advance(envoy, &group, group.own, state).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The peer's standing, if it knows the same members.
+async fn visit(
+    envoy: &impl Envoy,
+    peer: MemberId,
+    group: &Group,
+) -> Result<Option<Standing>, Trouble> {
+    match envoy.visit(peer, group).await? {
+        Heard::Present(members, standing) if members == group.members => return Ok(standing),
+        Heard::Present(members, _) => envoy.merge(&members).await?,
+        Heard::Absent if group.members[&peer].state == MemberState::Creating => {
+            advance(envoy, group, peer, MemberState::Failed).await?
+        }
+        Heard::Absent => advance(envoy, group, peer, MemberState::Gone).await?,
+    };
+    Ok(None)
+}
+
+async fn advance(
+    envoy: &impl Envoy,
+    group: &Group,
+    member: MemberId,
+    state: MemberState,
+) -> Result<Group, Trouble> {
+    let mut next = group.clone();
+    next.advance(member, state);
+    envoy.merge(&next.members).await
+}
+
+fn decide_step(group: &Group, own: &Standing, others: &[Standing]) -> Option<MemberState> {
+    match group.here().state {
+        MemberState::Creating => others
+            .iter()
+            .all(|other| !other.filling.contains(&group.own))
+            .then_some(MemberState::Active),
+        // A newcomer that is left alone cannot know that it has everything.
+        MemberState::Leaving => {
+            (own.is_drained && !group.has(MemberState::Creating)).then_some(MemberState::Gone)
+        }
+        MemberState::Active | MemberState::Failed | MemberState::Gone => None,
+    }
+}

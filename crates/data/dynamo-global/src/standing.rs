@@ -1,0 +1,108 @@
+//! How far a region is with what it owes the others.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_dynamo_store::{MemberId, Plan, ShareEffect, Time};
+
+use crate::leader::{Leader, Trouble, carry_out};
+use crate::receive::Table;
+use crate::upkeep::follow;
+
+/// What a partition takes before it tells its standing.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Word {
+    /// Of the plan.
+    pub revision: u64,
+    /// The plan.
+    pub plan: Plan,
+    /// Its clock is to be here at least.
+    pub clock: Time,
+    /// Every region has every write below this.
+    pub horizon: Time,
+}
+
+/// Of a partition, or of all partitions of a region.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Standing {
+    /// The highest clock.
+    pub clock: Time,
+    /// Every peer has every write from here with a stamp below this, and no later write gets such a stamp.
+    pub delivered: Time,
+    /// Peers that wait for a copy.
+    pub filling: BTreeSet<MemberId>,
+    /// Whether nothing waits for any peer.
+    pub is_drained: bool,
+}
+
+/// Takes the word, and tells the standing of the partition that has a position; and its last position.
+///
+/// # Errors
+/// When the position is elsewhere, or the partition has no quorum.
+pub async fn standing(
+    leader: &impl Leader,
+    position: u64,
+    word: &Word,
+) -> Result<(Standing, u64), Trouble> {
+    let partition = leader.partition();
+    leader.confirm().await?;
+    follow(leader, word.revision, &word.plan).await?;
+    let before = partition.sharing();
+    if before.clock < word.clock || before.horizon < word.horizon {
+        carry_out(
+            leader,
+            ShareEffect::Settle {
+                clock: word.clock,
+                horizon: word.horizon,
+            },
+        )
+        .await?;
+    }
+    // In this order: a transaction that ends meanwhile is in the queue, and a half that is split off is asked by itself.
+    let is_locked = partition.stats().locks > 0;
+    let sharing = partition.sharing();
+    let range = partition.spec().range;
+    if !range.contains(position) {
+        return Err(Trouble::Elsewhere);
+    }
+    let filling: BTreeSet<_> = sharing
+        .peers
+        .iter()
+        .filter(|(_, peer)| peer.copy.is_some())
+        .map(|(member, _)| *member)
+        .collect();
+    let is_sent = sharing.needed() == sharing.next;
+    let delivered = match (filling.is_empty(), is_sent) {
+        (true, true) => Some(sharing.clock.next()),
+        (true, false) => partition
+            .queued(sharing.needed(), 1)?
+            .pop()
+            .map(|queued| queued.version.stamp.time),
+        (false, _) => None,
+    };
+    let standing = Standing {
+        clock: sharing.clock,
+        delivered: delivered.unwrap_or_default(),
+        is_drained: is_sent && filling.is_empty() && !is_locked,
+        filling,
+    };
+    Ok((standing, range.last))
+}
+
+/// The same of all partitions. Each says where it ends, so a split leaves none out.
+///
+/// # Errors
+/// When one of them does not answer.
+pub async fn table_standing(table: &impl Table, word: &Word) -> Result<Standing, Trouble> {
+    let (mut all, mut last) = table.standing_at(0, word).await?;
+    while let Some(position) = last.checked_add(1) {
+        let one;
+        (one, last) = table.standing_at(position, word).await?;
+        all.clock = all.clock.max(one.clock);
+        all.delivered = all.delivered.min(one.delivered);
+        all.filling.extend(one.filling);
+        all.is_drained &= one.is_drained;
+    }
+    Ok(all)
+}

@@ -1,0 +1,199 @@
+//! Writes and strong reads in strong mode.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::{Instant, timeout};
+
+use quorate_dynamo_store::{
+    Ballot, ItemKey, Lineage, Partition, Span, WriteAnswer, WriteError, WriteOp,
+};
+
+use crate::leader::{Leader, Trouble, until};
+use crate::messages::{Ask, Reply};
+use crate::proposer::{Proposer, ask_all, first_reply};
+
+/// Longest time for the rounds of one write: shorter than a gateway waits.
+const ROUNDS_TIMEOUT: Duration = Duration::from_secs(4);
+/// A reader gives a writer two round trips and this to finish, before it does so itself.
+const WRITER_GRACE: Duration = Duration::from_millis(20);
+
+/// What became of a write.
+#[derive(Debug)]
+pub enum Written {
+    /// Two regions have it.
+    Done(Box<WriteAnswer>),
+    /// The newest version of the item does not allow it.
+    Refused(WriteError),
+    /// Another region wrote the item at the same time. This write is not made, and never will be.
+    Conflict,
+}
+
+/// The ballots that have offered one write, each with its answer. Another region may finish any of them, but one at most.
+#[derive(Default)]
+struct Offers {
+    answers: BTreeMap<Ballot, WriteAnswer>,
+    /// What the last of them was made from.
+    base: Lineage,
+}
+
+impl Offers {
+    /// The answer of the offer that went into a version.
+    fn within(&self, lineage: &Lineage) -> Result<Option<Written>, Trouble> {
+        let first = self.answers.keys().next();
+        let Some(own) = first.and_then(|first| {
+            lineage
+                .writers
+                .get(&first.member)
+                .filter(|own| *own >= first)
+        }) else {
+            return Ok(None);
+        };
+        let answer = self
+            .answers
+            .get(own)
+            .ok_or_else(|| Trouble::unavailable("another leader has written the item since"))?;
+        Ok(Some(Written::Done(Box::new(answer.clone()))))
+    }
+
+    /// Whether another write was chosen after all of them. Every later version is made from that one.
+    fn are_beaten_by(&self, chosen: &Lineage) -> bool {
+        self.answers
+            .keys()
+            .next_back()
+            .is_some_and(|last| chosen.ballot > *last)
+            && chosen.writers != self.base.writers
+    }
+}
+
+/// Makes one write, once.
+///
+/// # Errors
+/// When no second region answers in time, or the partition has another leader.
+pub async fn write(leader: &impl Leader, key: &ItemKey, op: &WriteOp) -> Result<Written, Trouble> {
+    let mut offers = Offers::default();
+    match in_time(write_in_rounds(leader, key, op, &mut offers)).await {
+        Err(trouble) if !offers.answers.is_empty() => Err(Trouble::Unknown(trouble.to_string())),
+        other => other,
+    }
+}
+
+async fn in_time<T>(rounds: impl Future<Output = Result<T, Trouble>>) -> Result<T, Trouble> {
+    timeout(ROUNDS_TIMEOUT, rounds)
+        .await
+        .map_err(|_| Trouble::unavailable("the regions did not agree in time"))?
+}
+
+async fn write_in_rounds(
+    leader: &impl Leader,
+    key: &ItemKey,
+    op: &WriteOp,
+    offers: &mut Offers,
+) -> Result<Written, Trouble> {
+    let partition = leader.partition();
+    let turn = partition.turn(key).await?;
+    let mut proposer = Proposer::new(leader, key);
+    loop {
+        let Some((ballot, mut version)) = proposer.promise().await? else {
+            continue;
+        };
+        // A refusal offers its base unchanged: it counts only if that is the newest version.
+        let written = match offers.within(&version.lineage)? {
+            Some(done) => done,
+            None => match partition.evaluate_from(&version, leader.now_ms(), op, &turn) {
+                Ok((image, answer)) => {
+                    offers.answers.insert(ballot, answer.clone());
+                    offers.base = version.lineage.clone();
+                    version.image = image;
+                    version.lineage.writers.insert(ballot.member, ballot);
+                    Written::Done(Box::new(answer))
+                }
+                Err(failed @ (WriteError::WrongPartition | WriteError::Store(_))) => {
+                    return Err(failed.into());
+                }
+                Err(refusal) => Written::Refused(refusal),
+            },
+        };
+        if proposer.offer(ballot, version).await? {
+            return Ok(written);
+        }
+        let chosen = partition.register(key)?.chosen;
+        if let Some(done) = offers.within(&chosen)? {
+            return Ok(done);
+        }
+        if proposer.is_contested() && offers.are_beaten_by(&chosen) {
+            return Ok(Written::Conflict);
+        }
+    }
+}
+
+/// Brings keys of this partition up to every write that was acknowledged anywhere before the call. Two regions have accepted
+/// such a write, so this one or any other knows of it.
+///
+/// # Errors
+/// As [`write`].
+pub async fn catch_up(leader: &impl Leader, span: Span) -> Result<(), Trouble> {
+    leader.confirm().await?;
+    let (mut rest, mut grace) = (Some(span.clone()), WRITER_GRACE);
+    while let Some(span) = rest {
+        let (ask, began) = (Ask::Recent(span), Instant::now());
+        let Reply::Recent(page) = first_reply(&mut ask_all(leader, &ask)).await? else {
+            return Err(Trouble::unexpected());
+        };
+        grace = WRITER_GRACE + began.elapsed() * 2;
+        reach_all(leader, page.found, grace).await?;
+        rest = page.rest;
+    }
+    rest = Some(span);
+    while let Some(span) = rest {
+        let page = leader.partition().recent(&span)?;
+        reach_all(leader, page.found, grace).await?;
+        rest = page.rest;
+    }
+    Ok(())
+}
+
+async fn reach_all(
+    leader: &impl Leader,
+    ballots: Vec<(ItemKey, Ballot)>,
+    grace: Duration,
+) -> Result<(), Trouble> {
+    let each = ballots.into_iter().map(|(key, ballot)| async move {
+        match timeout(
+            grace,
+            until(leader, |partition| has_reached(partition, &key, ballot)),
+        )
+        .await
+        {
+            Ok(reached) => reached,
+            Err(_) => Box::pin(finish(leader, &key, ballot)).await,
+        }
+    });
+    try_join_all(each).await.map(drop)
+}
+
+fn has_reached(partition: &Partition, key: &ItemKey, ballot: Ballot) -> Result<bool, Trouble> {
+    Ok(partition.register(key)?.chosen.ballot >= ballot)
+}
+
+/// Ends a ballot whose writer may be gone: offers the latest version unchanged.
+pub(crate) async fn finish(
+    leader: &impl Leader,
+    key: &ItemKey,
+    ballot: Ballot,
+) -> Result<(), Trouble> {
+    in_time(async {
+        let _turn = leader.partition().turn(key).await?;
+        let mut proposer = Proposer::new(leader, key);
+        while !has_reached(leader.partition(), key, ballot)? {
+            if let Some((own, version)) = proposer.promise().await?
+                && proposer.offer(own, version).await?
+            {
+                break;
+            }
+        }
+        Ok(())
+    })
+    .await
+}

@@ -1,0 +1,126 @@
+//! What the leader of a partition does by itself for a global table.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use tokio::time::sleep;
+
+use quorate_dynamo_store::{Plan, ShareEffect, Sharing, Span, Time};
+
+use crate::leader::{Leader, Trouble, carry_out};
+use crate::send::{Progress, Sender};
+use crate::strong::finish;
+
+/// Pause between two looks at plan and leadership.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+/// A ballot that stands for so long has lost its writer.
+const ORPHANED_AFTER: Duration = Duration::from_secs(3);
+
+/// Has the partition take a plan, unless it has that or a later one.
+///
+/// # Errors
+/// When the partition has no quorum, or another leader.
+pub async fn follow(leader: &impl Leader, revision: u64, plan: &Plan) -> Result<(), Trouble> {
+    if leader.partition().sharing().lacks(revision, plan) {
+        carry_out(leader, ShareEffect::Plan(revision, plan.clone())).await?;
+    }
+    Ok(())
+}
+
+/// Whether [`keep`] has something to do.
+#[must_use]
+pub fn has_work(sharing: &Sharing) -> bool {
+    !sharing.peers.is_empty() || sharing.has_waste()
+}
+
+/// Sends to all peers and removes what nobody needs, until the plan or the leader changes.
+///
+/// # Errors
+/// When the partition has split or has no quorum. The next call goes on from its state.
+pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), Trouble> {
+    let began = leader.partition().sharing();
+    let is_same = || {
+        let now = leader.partition().sharing();
+        leader.leads() && now.revision == began.revision && has_work(&now)
+    };
+    let lasts = async {
+        while is_same() {
+            sleep(LOOK_EVERY).await;
+        }
+    };
+    let senders = try_join_all(began.plan.peers.iter().copied().map(|to| {
+        Sender {
+            leader,
+            to,
+            progress,
+        }
+        .run()
+    }));
+    let work = async { tokio::try_join!(biased; senders, sweep(leader), finish_orphans(leader)) };
+    tokio::select! {
+        biased;
+        () = lasts => Ok(()),
+        failed = work => failed.map(drop),
+    }
+}
+
+async fn sweep(leader: &impl Leader) -> Result<(), Trouble> {
+    let partition = leader.partition();
+    loop {
+        let sharing = partition.sharing();
+        if !sharing.has_waste() {
+            sleep(SWEEP_EVERY).await;
+            continue;
+        }
+        let mut rest =
+            (sharing.swept < sharing.horizon).then(|| Span::from(partition.spec().range));
+        while let Some(span) = rest {
+            let page = partition.marks(&span)?;
+            let marks: Vec<_> = page
+                .found
+                .into_iter()
+                .filter_map(|(key, time)| (time < sharing.horizon).then_some(key))
+                .collect();
+            if marks.is_empty() {
+                tokio::task::yield_now().await;
+            } else {
+                carry_out(
+                    leader,
+                    ShareEffect::Sweep {
+                        marks,
+                        swept: Time::default(),
+                    },
+                )
+                .await?;
+            }
+            rest = page.rest;
+        }
+        carry_out(
+            leader,
+            ShareEffect::Sweep {
+                marks: Vec::new(),
+                swept: sharing.horizon,
+            },
+        )
+        .await?;
+    }
+}
+
+/// A region may be lost between acknowledging a write and saying that it was chosen. Eventual reads must come to see it, too.
+async fn finish_orphans(leader: &impl Leader) -> Result<(), Trouble> {
+    let (partition, mut before) = (leader.partition(), BTreeSet::new());
+    while partition.is_strong() {
+        let now = BTreeSet::from_iter(partition.promises(&partition.spec().range.into())?.found);
+        // Without a second region these fail, and the next look finds them again. Senders report why.
+        join_all(
+            now.intersection(&before)
+                .map(|(key, ballot)| finish(leader, key, *ballot)),
+        )
+        .await;
+        before = now;
+        sleep(ORPHANED_AFTER).await;
+    }
+    Ok(())
+}

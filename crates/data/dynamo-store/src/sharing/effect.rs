@@ -1,0 +1,156 @@
+//! The effects of global tables, and how a leader makes those that write items.
+
+use serde::{Deserialize, Serialize};
+
+use super::span::Span;
+use super::state::Plan;
+use super::version::{Ballot, Lineage, MemberId, Stamp, Time, Version};
+use crate::changes::{Image, Sequence};
+use crate::effect::WriteEffect;
+use crate::error::{StoreError, WriteError};
+use crate::evaluate::Basis;
+use crate::latch::Latch;
+use crate::page;
+use crate::partition::Partition;
+use crate::spec::ItemKey;
+use crate::write::{WriteAnswer, WriteOp};
+
+/// One effect. Logs hold these: a new kind goes to the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShareEffect {
+    /// A plan, after its revision.
+    Plan(u64, Plan),
+    /// Raises the clock and the horizon.
+    Settle {
+        /// The highest clock that another region has told.
+        clock: Time,
+        /// Every region has every write below this.
+        horizon: Time,
+    },
+    /// A peer has the queue up to a place.
+    Sent(MemberId, Sequence),
+    /// A peer has a page of its copy.
+    Copied {
+        /// The peer.
+        to: MemberId,
+        /// Of the plan under which the page was read.
+        revision: u64,
+        /// What it still lacks.
+        rest: Option<Span>,
+    },
+    /// Removes these marks if they are below the horizon, and rows of the queue that every peer has.
+    Sweep {
+        /// The marks.
+        marks: Vec<ItemKey>,
+        /// No mark below this is left afterwards.
+        swept: Time,
+    },
+    /// Versions from a peer; made by `merge`.
+    Merge(MemberId, Vec<(Stamp, Lineage, WriteEffect)>),
+    /// No lower ballot than this region's own is accepted from here on. Refused unless it is the highest.
+    Promise(ItemKey, Ballot),
+    /// A peer's offer. Refused unless its ballot is the highest, and nothing later than its base was accepted.
+    Accept {
+        /// The ballot of the version that it was made from.
+        base: Ballot,
+        /// The offer.
+        version: Version,
+    },
+    /// An own offer that a peer has accepted becomes the item; made by `choose`. Refused if its promise was outbid.
+    Choose(Lineage, WriteEffect),
+}
+
+impl Partition {
+    /// The effect that takes those of a peer's versions that win, no two of one key; and the keys that cannot be taken here and
+    /// now. No write of them may be on its way, and the latch is to be held until the effect is applied.
+    ///
+    /// # Errors
+    /// When a version does not fit the table, or the store failed.
+    pub fn merge(
+        &self,
+        now_ms: u64,
+        from: MemberId,
+        versions: &[Version],
+        latch: &Latch,
+    ) -> Result<(Option<ShareEffect>, Vec<ItemKey>), WriteError> {
+        let moment = self.moment()?;
+        let (mut writes, mut left) = (Vec::new(), Vec::new());
+        for version in versions {
+            let here = moment.stamp(&version.key)?;
+            if !moment
+                .state
+                .head
+                .sharing
+                .prefers(version.stamp, &version.lineage, here)
+            {
+                continue;
+            }
+            match self.write_of(now_ms, version, latch) {
+                Ok(write) => writes.push((version.stamp, version.lineage.clone(), write)),
+                Err(WriteError::WrongPartition | WriteError::Conflict(_)) => {
+                    left.push(version.key.clone())
+                }
+                Err(other) => return Err(other),
+            }
+        }
+        Ok((
+            (!writes.is_empty()).then_some(ShareEffect::Merge(from, writes)),
+            left,
+        ))
+    }
+
+    /// The effect that makes a version the item. The latch is held as for `merge`.
+    ///
+    /// # Errors
+    /// When the key belongs elsewhere, or the store failed.
+    pub fn choose(
+        &self,
+        now_ms: u64,
+        version: Version,
+        latch: &Latch,
+    ) -> Result<ShareEffect, WriteError> {
+        let write = self.write_of(now_ms, &version, latch)?;
+        Ok(ShareEffect::Choose(version.lineage, write))
+    }
+
+    /// What a write makes of a version that need not be the stored one, and its answer.
+    ///
+    /// # Errors
+    /// As `evaluate`.
+    pub fn evaluate_from(
+        &self,
+        base: &Version,
+        now_ms: u64,
+        op: &WriteOp,
+        turn: &Latch,
+    ) -> Result<(Option<Image>, WriteAnswer), WriteError> {
+        let one = self.run(Basis::Given(base.image.as_ref()), now_ms, op, turn)?;
+        let image = one
+            .write
+            .map_or_else(|| base.image.clone(), |write| write.image.map(Image));
+        Ok((image, one.answer))
+    }
+
+    /// Each region derives its own rows of indexes: it numbers and fills them by itself.
+    fn write_of(
+        &self,
+        now_ms: u64,
+        version: &Version,
+        latch: &Latch,
+    ) -> Result<WriteEffect, WriteError> {
+        let op = match &version.image {
+            Some(image) => WriteOp::Restore {
+                item: image.item()?,
+            },
+            None => WriteOp::Delete {
+                key: page::decode_parts(
+                    std::slice::from_ref(&self.inner.state().spec().schema),
+                    &version.key.0,
+                )?,
+                condition: None,
+            },
+        };
+        let write = self.run(Basis::Stored, now_ms, &op, latch)?.write;
+        Ok(write.ok_or(StoreError::NotShared)?)
+    }
+}

@@ -1,0 +1,18 @@
+//! What a partition of a global table stores beside its items (`docs/design/dynamodb-global.md`).
+//!
+//! Invariants
+//! - A write gets its stamp, and its place in the queue for other regions, in the batch that writes its item.
+//! - The clock is at or above every stamp here. So the queue's stamps grow, and a write wins over what it replaced.
+//! - A mark goes only below the horizon, and nothing below the horizon is taken.
+
+mod apply;
+mod effect;
+mod read;
+mod span;
+mod state;
+mod version;
+
+pub use effect::ShareEffect;
+pub use span::{KeyPage, Span};
+pub use state::{Peer, Plan, Sharing, Stance};
+pub use version::{Ballot, Lineage, MemberId, Queued, Register, Stamp, Time, Version};

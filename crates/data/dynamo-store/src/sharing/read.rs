@@ -1,0 +1,242 @@
+//! Reading what other regions need of a partition.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use fjall::{Readable, Snapshot};
+use serde::de::DeserializeOwned;
+
+use super::span::{KeyPage, Span};
+use super::state::Sharing;
+use super::version::{Ballot, Lineage, Queued, Register, Stamp, Time, Version, Vote};
+use crate::bytes::Bytes;
+use crate::changes::{Image, Sequence};
+use crate::error::{ReadError, StoreError};
+use crate::layout::{self, Space};
+use crate::partition::{Inner, Partition, Shared, State};
+use crate::record;
+use crate::spec::{ItemKey, PartitionId};
+
+/// Bytes after which a page ends.
+const PAGE_BYTES_MAX: usize = 1 << 20;
+
+impl Sharing {
+    pub(crate) fn load(shared: &Shared, id: PartitionId) -> Result<Sharing, StoreError> {
+        let stored = shared.rows.get(layout::sharing_row(id))?;
+        stored.map_or(Ok(Sharing::default()), |bytes| {
+            record::decode(&bytes, "state of a global table")
+        })
+    }
+}
+
+/// A partition's state and rows between two batches.
+pub(super) struct Moment<'a> {
+    inner: &'a Inner,
+    pub(super) state: Arc<State>,
+    rows: Snapshot,
+}
+
+impl Moment<'_> {
+    fn row(&self, space: Space, key: &ItemKey) -> Vec<u8> {
+        layout::row(self.state.spec().table, space, &key.0)
+    }
+
+    fn bytes(&self, row: Vec<u8>) -> Result<Option<fjall::Slice>, StoreError> {
+        self.inner
+            .found(self.rows.get(&self.inner.shared.rows, row))
+    }
+
+    fn value<T: DeserializeOwned>(&self, row: Vec<u8>) -> Result<Option<T>, StoreError> {
+        self.bytes(row)?
+            .map(|bytes| {
+                self.inner
+                    .sound(record::decode(&bytes, "row of a global table"))
+            })
+            .transpose()
+    }
+
+    pub(super) fn stamp(&self, key: &ItemKey) -> Result<Option<(Stamp, Lineage)>, StoreError> {
+        self.value(self.row(Space::Stamps, key))
+    }
+
+    fn vote(&self, key: &ItemKey) -> Result<Vote, StoreError> {
+        Ok(self.value(self.row(Space::Votes, key))?.unwrap_or_default())
+    }
+
+    fn version(&self, key: &ItemKey) -> Result<Version, StoreError> {
+        let (stamp, lineage) = self.stamp(key)?.unwrap_or_default();
+        let image = self
+            .bytes(self.row(Space::Items, key))?
+            .map(|bytes| Image(Bytes(bytes.to_vec())));
+        Ok(Version {
+            key: key.clone(),
+            stamp,
+            lineage,
+            image,
+        })
+    }
+
+    /// Looks at the span's first keys that have a row in one of the spaces. The rest may lie in the next partition.
+    fn page<T>(
+        &self,
+        spaces: &[Space],
+        span: &Span,
+        look: impl Fn(&Self, ItemKey) -> Result<T, StoreError>,
+    ) -> Result<KeyPage<T>, ReadError> {
+        let (spec, limit) = (
+            self.state.spec(),
+            self.inner.shared.limits.shared_page_items,
+        );
+        let own = span
+            .within(spec.range)
+            .filter(|own| own.from == span.from)
+            .ok_or(ReadError::WrongPartition)?;
+        let (mut keys, mut end) = (BTreeSet::new(), own.to);
+        for space in spaces {
+            let prefix = layout::space(spec.table, *space);
+            let to = end
+                .as_ref()
+                .map_or_else(|| layout::after(&prefix), |to| self.row(*space, to));
+            let mut bytes = 0;
+            for (count, row) in self
+                .rows
+                .range(&self.inner.shared.rows, self.row(*space, &own.from)..to)
+                .enumerate()
+            {
+                let (row, value) = self
+                    .inner
+                    .sound(row.into_inner().map_err(StoreError::from))?;
+                let key = ItemKey(row[prefix.len()..].to_vec());
+                if count >= limit || bytes >= PAGE_BYTES_MAX {
+                    keys.split_off(&key);
+                    end = Some(key);
+                    break;
+                }
+                bytes += value.len();
+                keys.insert(key);
+            }
+        }
+        Ok(KeyPage {
+            found: keys
+                .into_iter()
+                .map(|key| look(self, key))
+                .collect::<Result<_, _>>()?,
+            rest: end.and_then(|end| span.starting_at(end)),
+        })
+    }
+}
+
+impl Partition {
+    pub(super) fn moment(&self) -> Result<Moment<'_>, StoreError> {
+        let inner = &*self.inner;
+        // Before the lock too: a snapshot that is being read holds it for long.
+        inner.serving()?;
+        let _one = inner.applying();
+        Ok(Moment {
+            inner,
+            state: inner.serving()?,
+            rows: inner.shared.db.snapshot(),
+        })
+    }
+
+    /// What it knows of its global table at this moment.
+    #[must_use]
+    pub fn sharing(&self) -> Sharing {
+        self.inner.state().head.sharing.clone()
+    }
+
+    /// Whether writes and strong reads need a second region.
+    #[must_use]
+    pub fn is_strong(&self) -> bool {
+        self.inner.state().head.sharing.plan.is_strong
+    }
+
+    /// A page of the queue. It is empty at the queue's end, and where the queue is no longer stored.
+    ///
+    /// # Errors
+    /// When the store failed.
+    pub fn queued(&self, from: Sequence, limit: usize) -> Result<Vec<Queued>, StoreError> {
+        let moment = self.moment()?;
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        let limit = limit.min(self.inner.shared.limits.shared_page_items);
+        for at in (from.0..moment.state.head.sharing.next.0).take(limit) {
+            match moment.value::<Queued>(layout::queue_row(self.id(), Sequence(at)))? {
+                Some(queued) if bytes < PAGE_BYTES_MAX => {
+                    bytes += queued.version.bytes();
+                    page.push(queued);
+                }
+                _ => break,
+            }
+        }
+        Ok(page)
+    }
+
+    /// A page of items, and of deletes that still have their marks.
+    ///
+    /// # Errors
+    /// When the span begins elsewhere, or the store failed.
+    pub fn versions(&self, span: &Span) -> Result<KeyPage<Version>, ReadError> {
+        self.moment()?
+            .page(&[Space::Items, Space::Marks], span, |moment, key| {
+                moment.version(&key)
+            })
+    }
+
+    /// A page of marks, with their times.
+    ///
+    /// # Errors
+    /// As `versions`.
+    pub fn marks(&self, span: &Span) -> Result<KeyPage<(ItemKey, Time)>, ReadError> {
+        self.moment()?.page(&[Space::Marks], span, |moment, key| {
+            let time = moment.value(moment.row(Space::Marks, &key))?;
+            Ok((key, time.unwrap_or_default()))
+        })
+    }
+
+    /// A page of the ballots that were promised and are not known to be over.
+    ///
+    /// # Errors
+    /// As `versions`.
+    pub fn promises(&self, span: &Span) -> Result<KeyPage<(ItemKey, Ballot)>, ReadError> {
+        self.moment()?.page(&[Space::Votes], span, |moment, key| {
+            moment.vote(&key).map(|vote| (key, vote.promised))
+        })
+    }
+
+    /// A page of the ballots that were accepted here, and that some region may lack.
+    ///
+    /// # Errors
+    /// As `versions`.
+    pub fn recent(&self, span: &Span) -> Result<KeyPage<(ItemKey, Ballot)>, ReadError> {
+        self.moment()?
+            .page(&[Space::Marks, Space::Votes], span, |moment, key| {
+                let (_, chosen) = moment.stamp(&key)?.unwrap_or_default();
+                let accepted = moment
+                    .vote(&key)?
+                    .accepted
+                    .map(|version| version.lineage.ballot);
+                Ok((key, accepted.unwrap_or_default().max(chosen.ballot)))
+            })
+    }
+
+    /// One item in strong mode.
+    ///
+    /// # Errors
+    /// When the key belongs elsewhere, or the store failed.
+    pub fn register(&self, key: &ItemKey) -> Result<Register, ReadError> {
+        let moment = self.moment()?;
+        if !moment.state.spec().range.contains(key.position()) {
+            return Err(ReadError::WrongPartition);
+        }
+        let (stored, vote) = (moment.version(key)?, moment.vote(key)?);
+        let chosen = stored.lineage.clone();
+        Ok(Register {
+            promised: vote.promised.max(chosen.ballot),
+            accepted: vote
+                .accepted
+                .filter(|version| version.lineage.ballot > chosen.ballot)
+                .unwrap_or(stored),
+            chosen,
+        })
+    }
+}

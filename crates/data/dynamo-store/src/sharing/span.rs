@@ -1,0 +1,65 @@
+//! Stretches of keys. They mean the same in every region, however its partitions are cut.
+
+use serde::{Deserialize, Serialize};
+
+use crate::spec::{HashRange, ItemKey};
+
+/// Keys that follow each other; never empty.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Span {
+    pub(super) from: ItemKey,
+    /// The first key behind it; none at the table's end.
+    pub(super) to: Option<ItemKey>,
+}
+
+/// Something about the first keys of a span.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyPage<T> {
+    /// In the order of the keys.
+    pub found: Vec<T>,
+    /// What was not looked at.
+    pub rest: Option<Span>,
+}
+
+impl From<HashRange> for Span {
+    fn from(range: HashRange) -> Span {
+        let key = |position: u64| ItemKey(position.to_be_bytes().to_vec());
+        Span {
+            from: key(range.first),
+            to: range.last.checked_add(1).map(key),
+        }
+    }
+}
+
+impl From<ItemKey> for Span {
+    fn from(key: ItemKey) -> Span {
+        Span {
+            to: Some(ItemKey([&key.0[..], &[0]].concat())),
+            from: key,
+        }
+    }
+}
+
+impl Span {
+    /// The hash position at which it begins.
+    #[must_use]
+    pub fn position(&self) -> u64 {
+        self.from.position()
+    }
+
+    /// Its part from a key on.
+    pub(super) fn starting_at(&self, key: ItemKey) -> Option<Span> {
+        let from = key.max(self.from.clone());
+        self.to.as_ref().is_none_or(|to| from < *to).then(|| Span {
+            from,
+            to: self.to.clone(),
+        })
+    }
+
+    /// Its part that a partition has.
+    pub(super) fn within(&self, range: HashRange) -> Option<Span> {
+        let own = Span::from(range);
+        let to = [self.to.clone(), own.to].into_iter().flatten().min();
+        Span { from: own.from, to }.starting_at(self.from.clone())
+    }
+}

@@ -1,0 +1,150 @@
+//! With whom a partition shares its items, and how far each of them is. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::span::Span;
+use super::version::{Lineage, MemberId, Stamp, Time};
+use crate::changes::Sequence;
+use crate::spec::HashRange;
+
+/// What becomes of this region's own writes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stance {
+    /// They stay here.
+    #[default]
+    Apart,
+    /// They go to the peers.
+    Open,
+    /// They are refused: the replica is about to be deleted.
+    Closed,
+}
+
+/// What all partitions of a table go by. The default is that of a table in one region.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// This region's replica.
+    pub own: MemberId,
+    /// The others.
+    pub peers: BTreeSet<MemberId>,
+    /// How many have left.
+    pub departed: usize,
+    /// Whether a write needs a second region.
+    pub is_strong: bool,
+    /// What becomes of own writes.
+    pub stance: Stance,
+}
+
+/// What another region still has to get from a partition.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Peer {
+    /// The queue from here on.
+    pub sent: Sequence,
+    /// The items and marks of these keys.
+    pub copy: Option<Span>,
+}
+
+/// What a partition knows of its global table.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sharing {
+    /// Of the plan, so that a late word of an older one does nothing.
+    pub revision: u64,
+    /// The plan.
+    pub plan: Plan,
+    /// How far each peer is.
+    pub peers: BTreeMap<MemberId, Peer>,
+    /// Every later write has a stamp above this.
+    pub clock: Time,
+    /// Every region has every write with a stamp below this.
+    pub horizon: Time,
+    /// No mark below this is left.
+    pub swept: Time,
+    /// The oldest row of the queue that is stored.
+    pub(super) first: Sequence,
+    /// Where the next write is queued.
+    pub next: Sequence,
+}
+
+impl Sharing {
+    /// Whether the table was ever global. Otherwise nothing of this is stored, and writes get no stamps.
+    #[must_use]
+    pub fn is_used(&self) -> bool {
+        self.revision > 0
+    }
+
+    /// Whether a plan of that revision is news.
+    #[must_use]
+    pub fn lacks(&self, revision: u64, plan: &Plan) -> bool {
+        revision > self.revision && *plan != self.plan
+    }
+
+    /// Whether rows may be stored that nobody needs.
+    #[must_use]
+    pub fn has_waste(&self) -> bool {
+        self.first < self.needed() || self.swept < self.horizon
+    }
+
+    /// The oldest row of the queue that a peer lacks.
+    #[must_use]
+    pub fn needed(&self) -> Sequence {
+        self.peers
+            .values()
+            .map(|peer| peer.sent)
+            .min()
+            .unwrap_or(self.next)
+    }
+
+    /// Whether this region alone may decide a write.
+    pub(crate) fn takes_writes(&self) -> bool {
+        !self.plan.is_strong && self.plan.stance != Stance::Closed
+    }
+
+    /// Whether a version that arrives replaces the one that is here.
+    pub(super) fn prefers(
+        &self,
+        stamp: Stamp,
+        lineage: &Lineage,
+        here: Option<(Stamp, Lineage)>,
+    ) -> bool {
+        let rank =
+            |stamp, lineage: &Lineage| (self.plan.is_strong.then_some(lineage.ballot), stamp);
+        stamp.time >= self.horizon
+            && here.is_none_or(|here| rank(stamp, lineage) > rank(here.0, &here.1))
+    }
+
+    /// Takes a plan. `all` is what a copy covers; none when the partition is empty.
+    pub(super) fn follow(&mut self, revision: u64, plan: Plan, all: Option<&Span>) {
+        // A lost member may have reached some peers and not others: all of them get everything again.
+        let copies_again = plan.departed != self.plan.departed;
+        self.peers.retain(|member, _| plan.peers.contains(member));
+        for member in &plan.peers {
+            let fresh = Peer {
+                sent: self.next,
+                copy: all.cloned(),
+            };
+            let peer = self.peers.entry(*member).or_insert(fresh);
+            if copies_again {
+                peer.copy = all.cloned();
+            }
+        }
+        if plan.peers.is_empty() {
+            self.horizon = self.clock.next();
+        }
+        (self.revision, self.plan) = (revision, plan);
+    }
+
+    /// Returns the upper half's state. The lower half keeps the queue: versions may arrive in any order.
+    pub(crate) fn split(&mut self, lower: HashRange, upper: HashRange) -> Sharing {
+        let mut born = Sharing {
+            first: self.next,
+            ..self.clone()
+        };
+        for (kept, given) in self.peers.values_mut().zip(born.peers.values_mut()) {
+            given.sent = self.next;
+            given.copy = kept.copy.as_ref().and_then(|span| span.within(upper));
+            kept.copy = kept.copy.as_ref().and_then(|span| span.within(lower));
+        }
+        born
+    }
+}

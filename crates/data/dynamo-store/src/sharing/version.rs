@@ -1,0 +1,97 @@
+//! An item as regions pass it on, and what orders its versions.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::changes::Image;
+use crate::spec::ItemKey;
+
+/// Names one region's replica of a global table. A region that joins again has another one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct MemberId(pub u64);
+
+/// A reading of a hybrid clock: milliseconds in the upper 48 bits, a counter below them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Time(pub u64);
+
+impl Time {
+    /// The reading after this one.
+    #[must_use]
+    pub fn next(self) -> Time {
+        Time(self.0.saturating_add(1))
+    }
+}
+
+/// When and where an item was written. An item from before its table was global has the lowest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Stamp {
+    /// When.
+    pub time: Time,
+    /// Where.
+    pub member: MemberId,
+}
+
+/// Names one attempt to write an item in strong mode.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Ballot {
+    /// Above all that its member had heard of.
+    pub round: u64,
+    /// Whose.
+    pub member: MemberId,
+}
+
+/// How a version came to be in strong mode. Empty in eventual mode.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lineage {
+    /// The ballot that offered it.
+    pub ballot: Ballot,
+    /// Each member's last write that went into it. A writer sees here whether another region has finished its write.
+    pub writers: BTreeMap<MemberId, Ballot>,
+}
+
+/// One version of an item.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Version {
+    /// Which item.
+    pub key: ItemKey,
+    /// Orders versions in eventual mode.
+    pub stamp: Stamp,
+    /// Orders them in strong mode.
+    pub lineage: Lineage,
+    /// The item; none when it is deleted.
+    pub image: Option<Image>,
+}
+
+impl Version {
+    pub(super) fn bytes(&self) -> usize {
+        self.key.0.len() + self.image.as_ref().map_or(0, |image| image.0.0.len())
+    }
+}
+
+/// A write that waits for other regions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Queued {
+    /// When it was made, by this region's own clock.
+    pub at_ms: u64,
+    /// What it made.
+    pub version: Version,
+}
+
+/// What is stored of a ballot until it, or a later one, is known to be chosen.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Vote {
+    pub(super) promised: Ballot,
+    pub(super) accepted: Option<Version>,
+}
+
+/// One item in strong mode, at one moment.
+#[derive(Debug, Clone)]
+pub struct Register {
+    /// No lower ballot is accepted.
+    pub promised: Ballot,
+    /// The version of the highest ballot that was accepted or is known to be chosen.
+    pub accepted: Version,
+    /// Of the version that readers see.
+    pub chosen: Lineage,
+}

@@ -1,0 +1,170 @@
+//! Clients that write and read in all regions, and note what they were told.
+
+use std::sync::Arc;
+
+use quorate_dynamo_global::{self as protocol, Leader, Trouble, Written};
+use quorate_dynamo_lang::{AttributeValue, Item};
+use quorate_dynamo_store::{ItemKey, WriteOp};
+use quorate_oracle::convergence::Write;
+use quorate_oracle::linearizability::{Action, Answer, Operation};
+
+use crate::seat::Seat;
+use crate::world::{Flaw, Mode, World};
+
+pub(crate) const KEY: &str = "k";
+const VALUE: &str = "v";
+/// Clients move on to other keys, so that no later write covers a mistake up.
+const KEYS_AT_ONCE: u64 = 4;
+const NEW_KEY_EVERY_US: u64 = 400_000;
+
+fn text<'i>(item: &'i Item, name: &str) -> &'i str {
+    match &item[name] {
+        AttributeValue::S(text) => text,
+        other => unreachable!("clients write no {other:?}"),
+    }
+}
+
+/// An item's key and value.
+pub(crate) fn entry_of(item: &Item) -> (String, u64) {
+    (
+        text(item, KEY).to_owned(),
+        text(item, VALUE).parse().expect("clients write numbers"),
+    )
+}
+
+struct Request {
+    seat: Seat,
+    name: String,
+    item: Item,
+    key: ItemKey,
+}
+
+pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
+    while !world.state().is_calm {
+        world.pause(400).await;
+        let serving: Vec<_> = world
+            .state()
+            .replicas
+            .values()
+            .filter(|replica| replica.record().serves)
+            .cloned()
+            .collect();
+        let (replica, start_us) = (world.pick(&serving), world.elapsed_us());
+        let name = (start_us / NEW_KEY_EVERY_US + world.below(KEYS_AT_ONCE)).to_string();
+        let item = Item::from([(KEY.to_owned(), AttributeValue::S(name.clone()))]);
+        let key = replica
+            .seat_at(0)
+            .partition()
+            .key(&item)
+            .expect("the key fits");
+        let request = Request {
+            seat: replica.seat_at(key.position()),
+            name,
+            item,
+            key,
+        };
+        let (action, answer) = match (world.below(5) < 2, mode) {
+            (true, Mode::Strong) => (
+                Action::Read,
+                request.read().await.map_or(Answer::Failed, Answer::Found),
+            ),
+            (true, Mode::Eventual) => {
+                request.write(None).await;
+                continue;
+            }
+            (false, _) => {
+                let value = world.number();
+                match request.write(Some(value)).await {
+                    // The checker then holds the old item of the answer against the order, too.
+                    (Answer::Done, expected) => {
+                        (Action::CompareAndSet { expected, value }, Answer::Done)
+                    }
+                    (other, _) => (Action::Put(value), other),
+                }
+            }
+        };
+        if mode == Mode::Strong {
+            world.state().operations.push(Operation {
+                key: request.name,
+                client,
+                start_us,
+                end_us: world.elapsed_us(),
+                action,
+                answer,
+            });
+        }
+    }
+}
+
+impl Request {
+    async fn read(&self) -> Result<Option<u64>, Trouble> {
+        let (world, partition) = (&self.seat.replica.world, self.seat.partition());
+        if partition.is_strong() && world.flaw != Some(Flaw::ReadAtHome) {
+            let is_scan = world.below(8) == 0;
+            protocol::catch_up(
+                &self.seat,
+                if is_scan {
+                    partition.spec().range.into()
+                } else {
+                    self.key.clone().into()
+                },
+            )
+            .await?;
+        }
+        self.seat.confirm().await?;
+        Ok(partition.get(&self.item)?.map(|item| entry_of(&item).1))
+    }
+
+    /// Puts a value, or deletes. Returns the answer, and what was replaced.
+    async fn write(&self, value: Option<u64>) -> (Answer, Option<u64>) {
+        let (world, member) = (&self.seat.replica.world, self.seat.replica.id);
+        let (start_us, mut item) = (world.elapsed_us(), self.item.clone());
+        item.extend(value.map(|value| (VALUE.to_owned(), AttributeValue::S(value.to_string()))));
+        let op = match value {
+            Some(_) => WriteOp::Put {
+                item,
+                condition: None,
+            },
+            None => WriteOp::Delete {
+                key: item,
+                condition: None,
+            },
+        };
+        let (answer, replaced) = match self.carry_out(&op).await {
+            Ok(Written::Done(answer)) => (Answer::Done, answer.old.map(|old| entry_of(&old).1)),
+            Err(Trouble::Unknown(_)) => (Answer::Unknown, None),
+            refused => {
+                world.state().conflicts += usize::from(matches!(refused, Ok(Written::Conflict)));
+                return (Answer::Failed, None);
+            }
+        };
+        let end_us = (answer == Answer::Done).then(|| world.elapsed_us());
+        world.state().writes.push((
+            member,
+            Write {
+                key: self.name.clone(),
+                region: member.0.to_string(),
+                value,
+                replaced,
+                start_us,
+                end_us,
+            },
+        ));
+        (answer, replaced)
+    }
+
+    async fn carry_out(&self, op: &WriteOp) -> Result<Written, Trouble> {
+        let seat = &self.seat;
+        if seat.partition().is_strong() {
+            return protocol::write(seat, &self.key, op).await;
+        }
+        let hold = seat.hold(std::slice::from_ref(&self.key)).await?;
+        let evaluated = seat.partition().evaluate(seat.now_ms(), op, &hold.latch)?;
+        if let Some(effect) = evaluated.effect
+            && !seat.propose(effect, Some(hold)).await?
+        {
+            return Err(Trouble::unavailable("the log has refused it"));
+        }
+        Ok(Written::Done(Box::new(evaluated.answer)))
+    }
+}

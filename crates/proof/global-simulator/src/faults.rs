@@ -1,0 +1,141 @@
+//! What happens to regions, and what their owner does to the table meanwhile.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use quorate_base::RegionName;
+use quorate_dynamo_global::{Group, Leader, Member, MemberState, Members};
+use quorate_dynamo_store::{Effect, MemberId, Outcome, PartitionId};
+
+use crate::replica::Replica;
+use crate::world::{Mode, World};
+
+const FAULT_MS_MAX: u64 = 3_000;
+
+/// One fault, and its end.
+pub(crate) async fn strike(world: Arc<World>) {
+    let all: Vec<_> = world
+        .state()
+        .replicas
+        .values()
+        .filter(|replica| replica.exists())
+        .cloned()
+        .collect();
+    let (one, other) = (world.pick(&all), world.pick(&all));
+    let seat = world.pick(&one.seats());
+    match world.below(8) {
+        0 | 1 => {
+            world.state().cuts.insert((one.id, other.id));
+            world.pause(FAULT_MS_MAX).await;
+            world.state().cuts.remove(&(one.id, other.id));
+        }
+        2 => {
+            world.state().down.insert(one.id);
+            world.pause(FAULT_MS_MAX).await;
+            for seat in one.seats() {
+                seat.log.term.fetch_add(1, Ordering::Relaxed);
+            }
+            world.state().down.remove(&one.id);
+        }
+        3 => one
+            .ahead_ms
+            .store(world.below(world.skew_ms + 1), Ordering::Relaxed),
+        4 => {
+            let (range, right) = (seat.partition().spec().range, PartitionId(world.number()));
+            let split = Effect::Split {
+                at: range.first.midpoint(range.last),
+                right,
+                right_items: 0,
+                right_bytes: 0,
+            };
+            assert_eq!(seat.apply(&split.encode()), Outcome::Applied);
+            one.host(
+                world
+                    .store
+                    .partition(right)
+                    .expect("the store works")
+                    .expect("the split has made it"),
+            );
+        }
+        _ => {
+            seat.log.term.fetch_add(1, Ordering::Relaxed);
+            // The next leader was filled by a snapshot, now and then: that costs real syncs.
+            if world.mishap(20) {
+                let mut bytes = Vec::new();
+                let mark = seat
+                    .partition()
+                    .write_snapshot(&mut bytes)
+                    .expect("the store works");
+                seat.partition()
+                    .read_snapshot(&mut &bytes[..], &mark)
+                    .expect("the snapshot is whole");
+            }
+        }
+    }
+}
+
+fn member(state: MemberState) -> Member {
+    // The protocol goes by members, not by the names of their regions.
+    Member::new(
+        "us-east-1".parse::<RegionName>().expect("it is a name"),
+        state,
+    )
+}
+
+/// Adds and removes replicas until the world is calm. Returns one that is to stay.
+pub(crate) async fn rearrange(
+    world: Arc<World>,
+    mut home: Arc<Replica>,
+    mode: Mode,
+) -> Arc<Replica> {
+    world.pause(2_000).await;
+    let members = Members::from([(home.id, member(MemberState::Active))]);
+    let mut first = Group {
+        own: home.id,
+        is_strong: mode == Mode::Strong,
+        members,
+    };
+    for _ in 0..if first.is_strong { 2 } else { 1 } {
+        first
+            .members
+            .insert(MemberId(world.number()), member(MemberState::Creating));
+    }
+    home.set_group(Some(first));
+    let every_ms = world.pick(&[4_000, 20_000]);
+    loop {
+        world.pause(every_ms).await;
+        let Some(mut group) = home.record().group.filter(|_| !world.state().is_calm) else {
+            return home;
+        };
+        if group.is_changing() {
+            continue;
+        }
+        let peers = Vec::from_iter(group.peers());
+        let peer = world.pick(&peers);
+        match (mode, peers.len(), world.below(12)) {
+            (_, _, 0) => peers.iter().for_each(|peer| group.delete(*peer)),
+            (Mode::Eventual, 1, 1..=6) => drop(
+                group
+                    .members
+                    .insert(MemberId(world.number()), member(MemberState::Creating)),
+            ),
+            (Mode::Eventual, 2, 1..=3) => group.delete(peer),
+            (Mode::Eventual, 2, 4..=6) => {
+                world.state().given_up.insert(peer);
+                group.advance(peer, MemberState::Gone);
+            }
+            _ => {
+                // Any region may be asked, once it has heard of the last change.
+                let agrees = |other: &Arc<Replica>| {
+                    other
+                        .record()
+                        .group
+                        .is_some_and(|known| known.members == group.members)
+                };
+                home = world.replica(peer).filter(agrees).unwrap_or(home);
+                continue;
+            }
+        }
+        home.set_group(Some(group));
+    }
+}

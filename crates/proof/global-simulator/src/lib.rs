@@ -1,0 +1,14 @@
+//! The regions of a global table in simulated time, by seed.
+//!
+//! Real stores run the real protocol. Raft and the catalog are stood in for: a partition's log is one store that applies late, out
+//! of order or not at all. Must not know what the protocol decides.
+
+mod client;
+mod faults;
+mod replica;
+mod run;
+mod seat;
+mod world;
+
+pub use run::{Report, run};
+pub use world::{Flaw, Mode};

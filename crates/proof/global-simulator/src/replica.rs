@@ -1,0 +1,245 @@
+//! One region's table: its record, its partitions, and the tasks that a node would run for them.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+use tokio::sync::Notify;
+
+use quorate_dynamo_global::{
+    self as protocol, Ask, Envoy, Group, Heard, MemberState, Members, Progress, Reply, Rounds,
+    Standing, Table, Trouble, Word,
+};
+use quorate_dynamo_lang::{KeySchema, ScalarType};
+use quorate_dynamo_store::{
+    HashRange, MemberId, Partition, PartitionId, PartitionKind, PartitionSpec, TableKey, Time,
+};
+
+use crate::client::KEY;
+use crate::seat::{Log, Seat};
+use crate::world::{Flaw, World, held};
+
+#[derive(Clone)]
+pub(crate) struct Record {
+    revision: u64,
+    /// None while the table is in this region alone.
+    pub(crate) group: Option<Group>,
+    pub(crate) serves: bool,
+}
+
+pub(crate) struct Replica {
+    this: Weak<Replica>,
+    pub(crate) world: Arc<World>,
+    pub(crate) id: MemberId,
+    pub(crate) ahead_ms: AtomicU64,
+    record: Mutex<Record>,
+    logs: Mutex<Vec<Arc<Log>>>,
+}
+
+impl Replica {
+    pub(crate) fn start(world: &Arc<World>, id: MemberId, group: Option<Group>) -> Arc<Replica> {
+        let replica = Arc::new_cyclic(|this| Replica {
+            this: this.clone(),
+            world: world.clone(),
+            id,
+            ahead_ms: AtomicU64::new(world.pick(&[0, world.skew_ms])),
+            record: Mutex::new(Record {
+                revision: 1,
+                serves: group.is_none(),
+                group,
+            }),
+            logs: Mutex::default(),
+        });
+        let spec = PartitionSpec {
+            table: TableKey(id.0),
+            range: HashRange::ALL,
+            schema: KeySchema::of((KEY, ScalarType::S), None),
+            local_indexes: Vec::new(),
+            global_indexes: Vec::new(),
+            ttl_attribute: None,
+            kind: PartitionKind::Base,
+        };
+        replica.host(
+            world
+                .store
+                .create(PartitionId(world.number()), spec)
+                .expect("the store works"),
+        );
+        world.state().replicas.insert(id, replica.clone());
+        tokio::spawn(replica.clone().make_rounds());
+        replica
+    }
+
+    pub(crate) fn host(self: &Arc<Self>, partition: Partition) {
+        let log = Arc::new(Log {
+            partition,
+            term: AtomicU64::new(1),
+            applied: Notify::new(),
+        });
+        held(&self.logs).push(log.clone());
+        let (planner, planned, sender) = (self.clone(), log.clone(), self.clone());
+        // Both fail under faults, and go on from the partition's state as a node does.
+        tokio::spawn(async move {
+            while planner.exists() {
+                let word = planner.word();
+                planner.world.pause(500).await;
+                let _ = protocol::follow(&planner.seat(&planned), word.revision, &word.plan).await;
+            }
+        });
+        tokio::spawn(async move {
+            while sender.exists() {
+                let _ = protocol::keep(&sender.seat(&log), &Progress::default()).await;
+                sender.world.pause(200).await;
+            }
+        });
+    }
+
+    async fn make_rounds(self: Arc<Self>) {
+        let mut rounds = Rounds::default();
+        while self.exists() {
+            if rounds.next(&*self).await.is_err() && !self.is_up() {
+                rounds = Rounds::default();
+            }
+            self.world.pause(600).await;
+        }
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        let record = held(&self.record);
+        record.serves || record.group.is_some()
+    }
+
+    pub(crate) fn is_up(&self) -> bool {
+        !self.world.state().down.contains(&self.id) && self.exists()
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.world.elapsed_us() / 1_000 + self.ahead_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn record(&self) -> Record {
+        held(&self.record).clone()
+    }
+
+    pub(crate) fn set_group(&self, group: Option<Group>) {
+        let mut record = held(&self.record);
+        if let Some(here) = group.as_ref().map(Group::here) {
+            record.serves = !here.deletes && (record.serves || here.state == MemberState::Active);
+        }
+        record.revision += 1;
+        record.group = group;
+    }
+
+    fn word(&self) -> Word {
+        let Record {
+            revision, group, ..
+        } = self.record();
+        Word {
+            revision,
+            plan: group.map(|group| group.plan()).unwrap_or_default(),
+            ..Word::default()
+        }
+    }
+
+    fn seat(&self, log: &Arc<Log>) -> Seat {
+        Seat {
+            replica: self.this.upgrade().expect("it is in use"),
+            log: log.clone(),
+            term: log.term.load(Ordering::Relaxed),
+        }
+    }
+
+    pub(crate) fn seats(&self) -> Vec<Seat> {
+        held(&self.logs).iter().map(|log| self.seat(log)).collect()
+    }
+
+    pub(crate) fn seat_at(&self, position: u64) -> Seat {
+        self.seats()
+            .into_iter()
+            .find(|seat| seat.log.partition.spec().range.contains(position))
+            .expect("partitions leave no gap")
+    }
+}
+
+impl Table for Replica {
+    fn partition_at(&self, position: u64) -> Option<PartitionId> {
+        (!self.world.mishap(10)).then(|| self.seat_at(position).log.partition.id())
+    }
+
+    async fn answer_at(&self, position: u64, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+        protocol::answer(&self.seat_at(position), from, ask).await
+    }
+
+    async fn standing_at(&self, position: u64, word: &Word) -> Result<(Standing, u64), Trouble> {
+        let seat = self.seat_at(position);
+        self.world.pause(10).await;
+        protocol::standing(&seat, position, word).await
+    }
+}
+
+impl Envoy for Replica {
+    async fn merge(&self, members: &Members) -> Result<Group, Trouble> {
+        self.world.pause(10).await;
+        let mut group = self
+            .record()
+            .group
+            .filter(|_| self.is_up())
+            .ok_or_else(|| Trouble::unavailable("no record"))?;
+        group.merge(members);
+        self.set_group(Some(group.clone()));
+        Ok(group)
+    }
+
+    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, Trouble> {
+        let (world, told) = (
+            self.world.clone(),
+            Group {
+                own: peer,
+                ..group.clone()
+            },
+        );
+        let work = move || async move {
+            let create = || {
+                (told.here().state == MemberState::Creating)
+                    .then(|| Replica::start(&world, peer, Some(told.clone())))
+            };
+            let Some(there) = world
+                .replica(peer)
+                .or_else(create)
+                .filter(|there| there.record().group.is_some())
+            else {
+                return Ok(Heard::Absent);
+            };
+            let known = there.merge(&told.members).await?;
+            Ok(Heard::Present(
+                known.members,
+                there.settle(Time::default(), Time::default()).await.ok(),
+            ))
+        };
+        self.world.call(self.id, peer, work).await
+    }
+
+    async fn settle(&self, clock: Time, horizon: Time) -> Result<Standing, Trouble> {
+        let horizon =
+            if self.world.flaw == Some(Flaw::MarkDroppedEarly) && horizon > Time::default() {
+                clock.next()
+            } else {
+                horizon
+            };
+        protocol::table_standing(
+            self,
+            &Word {
+                clock,
+                horizon,
+                ..self.word()
+            },
+        )
+        .await
+    }
+
+    async fn depart(&self, group: &Group) -> Result<(), Trouble> {
+        if self.record().group.as_ref() == Some(group) {
+            self.set_group(None);
+        }
+        Ok(())
+    }
+}

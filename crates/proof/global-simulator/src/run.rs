@@ -1,0 +1,145 @@
+//! One seed: faults under load, then calm, then the verdict.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use quorate_dynamo_global::Leader;
+use quorate_dynamo_store::{IndexRef, Limits, MemberId, ScanPlan, Store, Wanted};
+use quorate_oracle::convergence::{ConvergenceVerdict, Items, Write, check_convergence};
+use quorate_oracle::linearizability::{LinearizabilityVerdict, check_linearizability};
+
+use crate::replica::Replica;
+use crate::world::{Flaw, Mode, World};
+use crate::{client, faults};
+
+const FAULTS: usize = 30;
+const CLIENTS: u32 = 4;
+/// Long enough for late messages, the last change of members, and the removal of all marks.
+const CALM: Duration = Duration::from_secs(25);
+
+/// What a seed came to.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Report {
+    /// Whether the regions hold the same, and the latest.
+    pub convergence: ConvergenceVerdict,
+    /// Whether the answers of strong mode fit one order.
+    pub order: LinearizabilityVerdict,
+    /// What should have been finished or removed by the end.
+    pub unfinished: Vec<String>,
+    /// Writes that were refused for another region's.
+    pub conflicts: usize,
+    /// Replicas that were made, and that are members in the end.
+    pub replicas: (usize, usize),
+}
+
+impl Report {
+    /// Whether every promise was kept.
+    #[must_use]
+    pub fn is_kept(&self) -> bool {
+        self.convergence.is_kept() && self.order.is_kept() && self.unfinished.is_empty()
+    }
+}
+
+/// Runs one seed.
+#[must_use]
+pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
+    let folder = tempfile::tempdir().expect("there is a folder for temporary files");
+    let store = Store::open_with(
+        folder.path(),
+        Limits {
+            shared_page_items: 5,
+            ..Limits::default()
+        },
+    )
+    .expect("the store opens");
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .expect("a runtime starts");
+    runtime.block_on(async {
+        let world = World::new(seed, store, flaw);
+        let first = Replica::start(&world, MemberId(world.number()), None);
+        let owner = tokio::spawn(faults::rearrange(world.clone(), first, mode));
+        let mut tasks: Vec<_> = (0..CLIENTS)
+            .map(|number| tokio::spawn(client::work(world.clone(), mode, number)))
+            .collect();
+        for _ in 0..FAULTS {
+            world.pause(1_600).await;
+            tasks.push(tokio::spawn(faults::strike(world.clone())));
+        }
+        world.state().is_calm = true;
+        for task in tasks {
+            task.await.expect("clients and faults do not panic");
+        }
+        sleep(CALM).await;
+        judge(&world, &owner.await.expect("the owner does not panic"))
+    })
+}
+
+fn judge(world: &World, home: &Arc<Replica>) -> Report {
+    // Replicas hold the world, so it lets go of them.
+    let state = std::mem::take(&mut *world.state());
+    let mut members = home
+        .record()
+        .group
+        .map(|group| group.peers())
+        .unwrap_or_default();
+    members.insert(home.id);
+    let (mut unfinished, mut regions) = (Vec::new(), Vec::new());
+    for (id, replica) in &state.replicas {
+        if replica
+            .record()
+            .group
+            .is_some_and(|group| group.is_changing() || !members.contains(id))
+        {
+            unfinished.push(format!("{id:?} knows {:?}", replica.record().group));
+        }
+        if members.contains(id) {
+            regions.push(items_of(replica, &mut unfinished));
+        }
+    }
+    let counted = |(member, write): (MemberId, Write)| Write {
+        end_us: write.end_us.filter(|_| !state.given_up.contains(&member)),
+        ..write
+    };
+    let writes: Vec<Write> = state.writes.into_iter().map(counted).collect();
+    Report {
+        convergence: check_convergence(&writes, &regions, (world.skew_ms + 1) * 1_000),
+        order: check_linearizability(&state.operations),
+        unfinished,
+        conflicts: state.conflicts,
+        replicas: (state.replicas.len(), regions.len()),
+    }
+}
+
+fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
+    let mut items = Items::new();
+    for seat in replica.seats() {
+        let partition = seat.partition();
+        let (range, sharing) = (partition.spec().range, partition.sharing());
+        let page = partition.scan(&ScanPlan {
+            index: IndexRef::Table,
+            range,
+            start: None,
+            wanted: Wanted::default(),
+        });
+        items.extend(
+            page.expect("the store works")
+                .items
+                .iter()
+                .map(client::entry_of),
+        );
+        let left = partition
+            .recent(&range.into())
+            .expect("the store works")
+            .found
+            .len();
+        if left > 0 || sharing.has_waste() || sharing.needed() < sharing.next {
+            unfinished.push(format!("{left} marks and votes are left with {sharing:?}"));
+        }
+    }
+    items
+}

@@ -1,0 +1,121 @@
+//! A partition's leader for one term.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+
+use quorate_dynamo_global::{Ask, Hold, Leader, Reply, Trouble, deliver};
+use quorate_dynamo_store::{Effect, ItemKey, MemberId, Outcome, Partition, ShareEffect, Time};
+
+use crate::replica::Replica;
+use crate::world::Flaw;
+
+pub(crate) struct Log {
+    pub(crate) partition: Partition,
+    pub(crate) term: AtomicU64,
+    pub(crate) applied: Notify,
+}
+
+#[derive(Clone)]
+pub(crate) struct Seat {
+    pub(crate) replica: Arc<Replica>,
+    pub(crate) log: Arc<Log>,
+    pub(crate) term: u64,
+}
+
+impl Seat {
+    pub(crate) fn apply(&self, effect: &[u8]) -> Outcome {
+        let outcomes = self
+            .log
+            .partition
+            .apply(&[effect], &self.replica.world.number().to_be_bytes())
+            .expect("the store works");
+        self.log.applied.notify_waiters();
+        Outcome::decode(&outcomes[0]).expect("it is an outcome")
+    }
+
+    pub(crate) async fn propose(
+        &self,
+        effect: Vec<u8>,
+        hold: Option<Hold>,
+    ) -> Result<bool, Trouble> {
+        self.confirm().await?;
+        let (seat, world) = (self.clone(), &self.replica.world);
+        let slowest_ms = if world.mishap(40) { 400 } else { 5 };
+        let applied = tokio::spawn(async move {
+            let _hold = hold;
+            seat.replica.world.pause(slowest_ms).await;
+            seat.leads().then(|| seat.apply(&effect))
+        });
+        let outcome = applied.await.expect("applying does not panic");
+        world.pause(2).await;
+        match outcome.filter(|_| !world.mishap(100)) {
+            None => Err(Trouble::Unknown(String::from("no quorum answered"))),
+            Some(Outcome::WrongPartition) => Err(Trouble::Elsewhere),
+            Some(outcome) => Ok(matches!(outcome, Outcome::Applied | Outcome::Ignored)),
+        }
+    }
+}
+
+impl Leader for Seat {
+    fn partition(&self) -> &Partition {
+        &self.log.partition
+    }
+
+    fn leads(&self) -> bool {
+        self.term == self.log.term.load(Ordering::Relaxed) && self.replica.is_up()
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.replica.now_ms()
+    }
+
+    fn jitter(&self, max: Duration) -> Duration {
+        max * self.replica.world.pick(&[0, 1, 2, 3, 4]) / 4
+    }
+
+    fn changed(&self) -> impl Future<Output = ()> + Send {
+        self.log.applied.notified()
+    }
+
+    async fn confirm(&self) -> Result<(), Trouble> {
+        self.leads()
+            .then_some(())
+            .ok_or_else(|| Trouble::unavailable("another replica leads"))
+    }
+
+    async fn hold(&self, keys: &[ItemKey]) -> Result<Hold, Trouble> {
+        Ok(Hold {
+            term: self.term,
+            latch: self.partition().latch(keys).await?,
+        })
+    }
+
+    async fn commit(&self, effect: ShareEffect, hold: Option<Hold>) -> Result<bool, Trouble> {
+        self.propose(Effect::Share(effect).encode(), hold).await
+    }
+
+    async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
+        let (world, from, mut ask) = (self.replica.world.clone(), self.replica.id, ask.clone());
+        let work = move || async move {
+            let there = world
+                .replica(to)
+                .ok_or_else(|| Trouble::unavailable("no such table"))?;
+            match (world.flaw, &mut ask) {
+                (Some(Flaw::OlderWriteWins), Ask::Take(versions)) => {
+                    versions
+                        .iter_mut()
+                        .for_each(|version| version.stamp.time = Time(there.now_ms() << 16));
+                }
+                (Some(Flaw::BaseIgnored), Ask::Accept(base, version)) => {
+                    *base = version.lineage.ballot
+                }
+                _ => {}
+            }
+            deliver(&*there, from, ask).await
+        };
+        self.replica.world.call(from, to, work).await
+    }
+}

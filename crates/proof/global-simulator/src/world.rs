@@ -1,0 +1,165 @@
+//! Chance, clocks, and the ways between regions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+
+use quorate_dynamo_global::Trouble;
+use quorate_dynamo_store::{MemberId, Store};
+use quorate_oracle::convergence::Write;
+use quorate_oracle::linearizability::Operation;
+
+use crate::replica::Replica;
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// So late a question may come for the second time: later than its marks are removed.
+const LATE_MS: u64 = 8_000;
+
+/// Which kind of global table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Two or three regions, which come and go.
+    Eventual,
+    /// Three regions that agree on each write.
+    Strong,
+}
+
+/// A mistake that is made on purpose: the checkers have to find it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Flaw {
+    /// What arrives last wins, however old it is.
+    OlderWriteWins,
+    /// Marks go before every region has them.
+    MarkDroppedEarly,
+    /// A strong read asks no other region.
+    ReadAtHome,
+    /// An offer is accepted whatever it was made from.
+    BaseIgnored,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    pub(crate) replicas: BTreeMap<MemberId, Arc<Replica>>,
+    /// Ways that lose everything, from and to.
+    pub(crate) cuts: BTreeSet<(MemberId, MemberId)>,
+    pub(crate) down: BTreeSet<MemberId>,
+    /// These run on, and what they acknowledge may be lost.
+    pub(crate) given_up: BTreeSet<MemberId>,
+    /// Whether faults and clients have ended.
+    pub(crate) is_calm: bool,
+    pub(crate) writes: Vec<(MemberId, Write)>,
+    pub(crate) operations: Vec<Operation>,
+    pub(crate) conflicts: usize,
+    numbers: u64,
+}
+
+pub(crate) struct World {
+    pub(crate) store: Store,
+    pub(crate) flaw: Option<Flaw>,
+    /// By how much clocks differ at most.
+    pub(crate) skew_ms: u64,
+    began: Instant,
+    chance: Mutex<ChaCha8Rng>,
+    state: Mutex<State>,
+}
+
+pub(crate) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no holder panics")
+}
+
+impl World {
+    pub(crate) fn new(seed: u64, store: Store, flaw: Option<Flaw>) -> Arc<World> {
+        let mut chance = ChaCha8Rng::seed_from_u64(seed);
+        let skew_ms = [0, 300, 600_000][chance.random_range(0..3)];
+        Arc::new(World {
+            store,
+            flaw,
+            skew_ms,
+            began: Instant::now(),
+            chance: Mutex::new(chance),
+            state: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        held(&self.state)
+    }
+
+    pub(crate) fn replica(&self, id: MemberId) -> Option<Arc<Replica>> {
+        self.state().replicas.get(&id).cloned()
+    }
+
+    /// A number that was not given before.
+    pub(crate) fn number(&self) -> u64 {
+        let mut state = self.state();
+        state.numbers += 1;
+        state.numbers
+    }
+
+    pub(crate) fn below(&self, bound: u64) -> u64 {
+        held(&self.chance).random_range(0..bound)
+    }
+
+    pub(crate) fn pick<T: Clone>(&self, all: &[T]) -> T {
+        all[held(&self.chance).random_range(0..all.len())].clone()
+    }
+
+    /// True once in so many times, until the world is calm.
+    pub(crate) fn mishap(&self, once_in: u64) -> bool {
+        !self.state().is_calm && self.below(once_in) == 0
+    }
+
+    pub(crate) fn elapsed_us(&self) -> u64 {
+        self.began
+            .elapsed()
+            .as_micros()
+            .try_into()
+            .expect("a run is short")
+    }
+
+    pub(crate) async fn pause(&self, max_ms: u64) {
+        sleep(Duration::from_millis(1 + self.below(max_ms))).await;
+    }
+
+    async fn arrives(&self, from: MemberId, to: MemberId) -> bool {
+        let is_cut = self.state().cuts.contains(&(from, to));
+        self.pause(if self.mishap(20) { 700 } else { 30 }).await;
+        !is_cut && !self.mishap(30) && !self.state().down.contains(&to)
+    }
+
+    /// Has `work` done in another region: once, twice or not at all.
+    pub(crate) async fn call<T: Send + 'static, F>(
+        self: &Arc<Self>,
+        from: MemberId,
+        to: MemberId,
+        work: impl FnOnce() -> F + Clone + Send + 'static,
+    ) -> Result<T, Trouble>
+    where
+        F: Future<Output = Result<T, Trouble>> + Send,
+    {
+        let (tell, mut told) = mpsc::unbounded_channel();
+        for late_ms in [1].into_iter().chain(self.mishap(8).then_some(LATE_MS)) {
+            let (world, work, tell) = (self.clone(), work.clone(), tell.clone());
+            tokio::spawn(async move {
+                world.pause(late_ms).await;
+                if world.arrives(from, to).await {
+                    let answer = work().await;
+                    if world.arrives(to, from).await {
+                        // The caller may have given up.
+                        let _ = tell.send(answer);
+                    }
+                }
+            });
+        }
+        timeout(CALL_TIMEOUT, told.recv())
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or_else(|| Err(Trouble::Unknown(String::from("no answer"))))
+    }
+}

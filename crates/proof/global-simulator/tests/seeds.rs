@@ -1,0 +1,77 @@
+//! Many seeds keep every promise, and each flaw is caught. `make simulate-global SEEDS=1 FROM=7` runs one seed again.
+
+use quorate_global_simulator::{Flaw, Mode, Report, run};
+
+fn setting(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |text| text.parse().expect("it is a number"))
+}
+
+fn run_all(mode: Mode, count: u64) -> Vec<Report> {
+    let from = setting("FROM", 1);
+    let one = |seed| {
+        let report = run(seed, mode, None);
+        assert!(report.is_kept(), "seed {seed}: {report:?}");
+        report
+    };
+    let reports: Vec<Report> = (from..from + setting("SEEDS", count)).map(one).collect();
+    let writes: usize = reports
+        .iter()
+        .map(|report| report.convergence.acknowledged)
+        .sum();
+    eprintln!(
+        "{mode:?}: {} seeds, {writes} acknowledged writes",
+        reports.len()
+    );
+    reports
+}
+
+#[test]
+fn every_promise_of_eventual_mode_is_kept() {
+    let reports = run_all(Mode::Eventual, 100);
+    for replicas in [(2, 2), (3, 3), (3, 2), (2, 1)] {
+        let is_tried = reports
+            .iter()
+            .any(|report| report.replicas == replicas && report.convergence.met > 0);
+        assert!(
+            is_tried || reports.len() < 100,
+            "no seed had {replicas:?} replicas"
+        );
+    }
+}
+
+#[test]
+fn every_promise_of_strong_mode_is_kept() {
+    let reports = run_all(Mode::Strong, 50);
+    assert!(
+        reports
+            .iter()
+            .any(|report| report.conflicts > 0 && report.convergence.met > 0)
+            || reports.len() < 50
+    );
+}
+
+#[test]
+fn a_seed_runs_the_same_way_twice() {
+    for mode in [Mode::Eventual, Mode::Strong] {
+        assert_eq!(run(7, mode, None), run(7, mode, None));
+    }
+}
+
+#[test]
+fn each_flaw_is_caught() {
+    for flaw in [Flaw::OlderWriteWins, Flaw::MarkDroppedEarly] {
+        assert!(
+            (1..=20).any(|seed| !run(seed, Mode::Eventual, Some(flaw)).convergence.is_kept()),
+            "{flaw:?}"
+        );
+    }
+    for flaw in [Flaw::ReadAtHome, Flaw::BaseIgnored] {
+        assert!(
+            (1..=20).any(|seed| !run(seed, Mode::Strong, Some(flaw))
+                .order
+                .violations
+                .is_empty()),
+            "{flaw:?}"
+        );
+    }
+}

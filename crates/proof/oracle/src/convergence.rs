@@ -1,0 +1,184 @@
+//! The promise of a global table: once writes have stopped and links are whole, all regions hold the same, and that is the latest write.
+//!
+//! A write is surely later than another if it replaced that one, if it began after it in the same region, or if it began after it
+//! by more than clocks differ. Between other writes either may win.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+/// What one region holds: a value for each key.
+pub type Items = BTreeMap<String, u64>;
+
+/// A write that was, or may have been, made. Times are microseconds on one monotonic clock.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Write {
+    /// The key.
+    pub key: String,
+    /// Where it was made.
+    pub region: String,
+    /// What no other write has; none for a delete.
+    pub value: Option<u64>,
+    /// The value that it found, where the client was told.
+    pub replaced: Option<u64>,
+    /// When it began.
+    pub start_us: u64,
+    /// When it was acknowledged; none if nobody knows what became of it.
+    pub end_us: Option<u64>,
+}
+
+impl Write {
+    fn surely_beats(&self, other: &Write, skew_us: u64) -> bool {
+        let margin = if self.region == other.region {
+            0
+        } else {
+            skew_us
+        };
+        let is_later = other
+            .end_us
+            .is_some_and(|end| self.start_us > end.saturating_add(margin));
+        self.end_us.is_some()
+            && (is_later || (other.value.is_some() && self.replaced == other.value))
+    }
+}
+
+/// What the writes come to.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct ConvergenceVerdict {
+    /// Acknowledged writes.
+    pub acknowledged: usize,
+    /// Those of them whose key was written in another region, too.
+    pub met: usize,
+    /// For each such key, the region whose write won.
+    pub winners: BTreeMap<String, String>,
+    /// Keys on which regions disagree.
+    pub differing: Vec<String>,
+    /// Keys that do not hold the latest write.
+    pub outdated: Vec<String>,
+}
+
+impl ConvergenceVerdict {
+    /// Whether the promise was kept.
+    #[must_use]
+    pub fn is_kept(&self) -> bool {
+        self.differing.is_empty() && self.outdated.is_empty()
+    }
+}
+
+/// Holds what the regions have in the end against the writes. Every key begins with nothing.
+#[must_use]
+pub fn check_convergence(history: &[Write], regions: &[Items], skew_us: u64) -> ConvergenceVerdict {
+    let mut keys: BTreeMap<&String, Vec<&Write>> = regions
+        .iter()
+        .flat_map(Items::keys)
+        .map(|key| (key, Vec::new()))
+        .collect();
+    for write in history {
+        keys.entry(&write.key).or_default().push(write);
+    }
+    let mut verdict = ConvergenceVerdict::default();
+    for (key, writes) in keys {
+        let acknowledged: Vec<_> = writes
+            .iter()
+            .filter(|write| write.end_us.is_some())
+            .collect();
+        verdict.acknowledged += acknowledged.len();
+        let mut held: BTreeSet<_> = regions
+            .iter()
+            .map(|items| items.get(key).copied())
+            .collect();
+        let (Some(held), None) = (held.pop_first(), held.pop_first()) else {
+            verdict.differing.push(key.clone());
+            continue;
+        };
+        match writes.iter().rfind(|write| {
+            write.value == held
+                && !writes
+                    .iter()
+                    .any(|other| other.surely_beats(write, skew_us))
+        }) {
+            Some(winner)
+                if acknowledged
+                    .iter()
+                    .any(|write| write.region != winner.region) =>
+            {
+                verdict.met += acknowledged.len();
+                verdict.winners.insert(key.clone(), winner.region.clone());
+            }
+            None if held.is_some() || !acknowledged.is_empty() => {
+                verdict.outdated.push(key.clone())
+            }
+            _ => {}
+        }
+    }
+    verdict
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn write(region: &str, value: Option<u64>, start_us: u64) -> Write {
+        Write {
+            key: String::from("k"),
+            region: region.to_owned(),
+            value,
+            replaced: None,
+            start_us,
+            end_us: Some(start_us + 1),
+        }
+    }
+
+    fn holding(value: Option<u64>) -> Items {
+        value
+            .map(|value| (String::from("k"), value))
+            .into_iter()
+            .collect()
+    }
+
+    #[test]
+    fn only_a_write_that_is_surely_later_must_win() {
+        let cases: [(Write, &[Option<u64>]); 6] = [
+            (write("a", Some(2), 5), &[Some(2)]),
+            (write("b", Some(2), 5), &[Some(1), Some(2)]),
+            (write("b", Some(2), 50), &[Some(2)]),
+            (write("b", None, 50), &[None]),
+            (
+                Write {
+                    replaced: Some(1),
+                    ..write("b", Some(2), 5)
+                },
+                &[Some(2)],
+            ),
+            (
+                Write {
+                    end_us: None,
+                    ..write("a", Some(2), 50)
+                },
+                &[Some(1), Some(2)],
+            ),
+        ];
+        for (second, allowed) in cases {
+            let history = [write("a", Some(1), 0), second];
+            for held in [None, Some(1), Some(2), Some(3)] {
+                let verdict = check_convergence(&history, &[holding(held), holding(held)], 10);
+                assert_eq!(
+                    verdict.is_kept(),
+                    allowed.contains(&held),
+                    "{history:?} {held:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn regions_must_agree_on_the_winner() {
+        let history = [write("a", Some(1), 0), write("b", Some(2), 0)];
+        assert_eq!(
+            check_convergence(&history, &[holding(Some(1)), holding(Some(2))], 10).differing,
+            ["k"]
+        );
+        let agreed = check_convergence(&history, &[holding(Some(2)), holding(Some(2))], 10);
+        assert_eq!((agreed.met, agreed.winners["k"].as_str()), (2, "b"));
+    }
+}

@@ -1,0 +1,145 @@
+//! The command line of `drill`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use crate::cli::DataOption;
+
+/// Options of `drill`.
+#[derive(Debug, Args)]
+pub(crate) struct DrillArgs {
+    #[command(subcommand)]
+    pub(crate) command: DrillCommand,
+}
+
+/// Which drill.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DrillCommand {
+    /// Kill the zone of a Multi-AZ primary while clients write
+    MultiAz(MultiAzArgs),
+    /// Kill the zone that leads a DynamoDB table while clients read and write it
+    #[command(name = "dynamodb")]
+    DynamoDb(DynamoDbDrillArgs),
+    /// Cut the links between regions while clients write the same items of a global table in each
+    Global(GlobalDrillArgs),
+    /// Keep the machine busy: a region under light load must not notice, and still replace a paused zone
+    Calm(CalmArgs),
+}
+
+/// Options of `drill calm`.
+#[derive(Debug, Args)]
+pub(crate) struct CalmArgs {
+    #[command(flatten)]
+    pub(crate) data: DataOption,
+    /// Configuration file of the region (TOML)
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Run it in a region of its own, made for it and removed after it
+    #[arg(long)]
+    pub(crate) own: bool,
+    /// How long the region has to stay calm
+    #[arg(long, value_name = "N", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub(crate) seconds: u64,
+    /// How many other regions are under drills meanwhile
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(0..=16))]
+    pub(crate) beside: u32,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Options of `drill dynamodb`.
+#[derive(Debug, Args)]
+pub(crate) struct DynamoDbDrillArgs {
+    #[command(flatten)]
+    pub(crate) data: DataOption,
+    /// Run it in a region of its own, made for it and removed after it
+    #[arg(long)]
+    pub(crate) own: bool,
+    /// How many clients read and write
+    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
+    pub(crate) clients: u32,
+    /// What is done to the leader: kill-zone, kill-node, pause-zone, pause-node or none
+    #[arg(long, value_name = "FAULT", default_value = "kill-zone")]
+    pub(crate) fault: FaultOrNone,
+    /// Seconds that clients work before the fault, during it and after it
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
+    pub(crate) seconds: u64,
+    /// What the clients draw their operations from [default: another each time; it is printed]
+    #[arg(long, value_name = "N")]
+    pub(crate) seed: Option<u64>,
+    /// Send strong reads as eventual ones: the drill has to find it
+    #[arg(long)]
+    pub(crate) broken_reads: bool,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// A fault, or the word `none`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct FaultOrNone(pub(crate) Option<quorate_drills::Fault>);
+
+impl std::str::FromStr for FaultOrNone {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<FaultOrNone, String> {
+        if text == "none" {
+            return Ok(FaultOrNone(None));
+        }
+        match text.parse()? {
+            quorate_drills::Fault::KillEngine => {
+                Err(String::from("a DynamoDB table has no engine to kill"))
+            }
+            fault => Ok(FaultOrNone(Some(fault))),
+        }
+    }
+}
+
+/// Options of `drill multi-az`.
+#[derive(Debug, Args)]
+pub(crate) struct MultiAzArgs {
+    #[command(flatten)]
+    pub(crate) data: DataOption,
+    /// Run it in a region of its own, made for it and removed after it
+    #[arg(long)]
+    pub(crate) own: bool,
+    /// How many clients write
+    #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
+    pub(crate) clients: u32,
+    /// What the instance is: postgres, mysql or mariadb
+    #[arg(long, value_name = "ENGINE", default_value_t)]
+    pub(crate) engine: quorate_drills::DrillEngine,
+    /// What is done to the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node
+    #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::Fault::KillZone)]
+    pub(crate) fault: quorate_drills::Fault,
+    /// Seconds that clients write undisturbed before the fault and at the end, and that the zone stays away
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
+    pub(crate) seconds: u64,
+    /// Configuration file of the region (TOML)
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Options of `drill global`.
+#[derive(Debug, Args)]
+pub(crate) struct GlobalDrillArgs {
+    #[command(flatten)]
+    pub(crate) data: DataOption,
+    /// Run it in two regions of its own, made for it and removed after it
+    #[arg(long)]
+    pub(crate) own: bool,
+    /// How many clients write in each region
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=256))]
+    pub(crate) clients: u32,
+    /// Seconds that the links are cut
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
+    pub(crate) seconds: u64,
+    /// Print JSON, with the region that won each item
+    #[arg(long)]
+    pub(crate) json: bool,
+}

@@ -1,0 +1,56 @@
+//! The command line of `link`.
+
+use clap::{Args, Subcommand};
+use jiff::SignedDuration;
+
+use quorate_base::RegionName;
+
+use crate::cli::{DataOption, ShowArgs};
+
+const DELAY_MS_MAX: u64 = 60_000;
+
+/// What to do with the ways between regions.
+#[derive(Debug, Subcommand)]
+pub(crate) enum LinkCommand {
+    /// Show each direction: open, cut or slow
+    List(ShowArgs),
+    /// Let no write travel between two regions
+    Cut(LinkEnds),
+    /// Let each message between two regions take this long
+    Delay {
+        /// The time in each direction, as in 200ms or 2s
+        #[arg(value_name = "TIME", value_parser = delay_ms)]
+        delay_ms: u64,
+        #[command(flatten)]
+        ends: LinkEnds,
+    },
+    /// End a cut and a delay
+    Restore(LinkEnds),
+}
+
+/// Two regions.
+#[derive(Debug, Args)]
+pub(crate) struct LinkEnds {
+    /// A region, as in us-east-1
+    pub(crate) from: RegionName,
+    /// Another one
+    pub(crate) to: RegionName,
+    /// Only the direction from the first to the second
+    #[arg(long)]
+    pub(crate) one_way: bool,
+    #[command(flatten)]
+    pub(crate) data: DataOption,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+fn delay_ms(text: &str) -> Result<u64, &'static str> {
+    let millis = text
+        .parse::<SignedDuration>()
+        .ok()
+        .and_then(|time| u64::try_from(time.as_millis()).ok());
+    millis
+        .filter(|millis| *millis <= DELAY_MS_MAX)
+        .ok_or("give a time with its unit, from 0ms to 60s")
+}

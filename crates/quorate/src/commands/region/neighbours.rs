@@ -1,0 +1,32 @@
+//! `region link` and `region unlink`.
+
+use std::path::Path;
+
+use quorate_base::RegionName;
+use quorate_region::Identity;
+
+use crate::cli::OfficeOptions;
+use crate::commands::region::office::Office;
+use crate::links;
+use crate::table::say;
+
+pub(super) async fn link(options: &OfficeOptions, token: &Path) -> anyhow::Result<()> {
+    let (region, identity) = (Office::open(options)?.reach()?, Identity::load(token)?);
+    links::link(&region, &identity).await?;
+    say(&format!(
+        "{} can call {}. Global tables need the other direction, too.",
+        region.name(),
+        identity.map.region
+    ));
+    Ok(())
+}
+
+pub(super) async fn unlink(options: &OfficeOptions, neighbour: &RegionName) -> anyhow::Result<()> {
+    let region = Office::open(options)?.reach()?;
+    links::change(&region, neighbour, |link| link.token = None).await?;
+    say(&format!(
+        "The global tables of {} go on without {neighbour}.",
+        region.name()
+    ));
+    Ok(())
+}

@@ -1,0 +1,26 @@
+//! Commands that wait for a catalog to have a quorum.
+
+use std::time::{Duration, Instant};
+
+use quorate_control::CatalogError;
+
+/// How long a command waits for a catalog without a quorum: nodes may be starting again.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Pause before the catalog is asked again.
+const ASK_AGAIN: Duration = Duration::from_millis(200);
+
+/// Asks the catalog until it has a quorum. What was written without an answer is written again.
+pub(crate) async fn patiently<T>(
+    mut ask: impl AsyncFnMut() -> Result<T, CatalogError>,
+) -> Result<T, CatalogError> {
+    let began = Instant::now();
+    loop {
+        match ask().await {
+            Err(CatalogError::Unavailable(why)) if began.elapsed() < PATIENCE => {
+                tracing::debug!(why, "the catalog is asked again");
+                tokio::time::sleep(ASK_AGAIN).await;
+            }
+            answer => return answer,
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! The ways to other regions, which can be cut and slowed. Must not know what flows over them.
+//!
+//! A region calls a neighbour with a token that the neighbour has made for it. So neither trusts the other's authority.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+
+use quorate_base::{RegionName, Revision};
+use quorate_region::transport::{CallError, Caller, Requester, Router};
+use quorate_region::{Identity, IdentityError, NodeInfo};
+
+use crate::{CatalogError, Mirror, NodeRecord, Record, Stored, View};
+
+/// The method that a node answers once it has a revision of the catalog.
+const SEEN: &str = "links.seen";
+/// Longest wait for a node's answer, without the delays of the way.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The way from this region to another. Id in the catalog: that region's name.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Link {
+    /// What the other region lets this one in with: a secret. None once that region was given up for lost.
+    pub token: Option<String>,
+    /// Whether this region's calls fail. The other region's calls are answered all the same.
+    pub is_cut: bool,
+    /// How long this region's questions and answers take.
+    pub delay_ms: u64,
+}
+
+impl Record for Link {
+    const TABLE: &'static str = "region/link";
+    const VERSION: u32 = 1;
+}
+
+/// Why another region has not answered.
+#[derive(Debug, thiserror::Error)]
+pub enum LinkError {
+    /// It was never linked.
+    #[error("there is no link to {0}")]
+    Missing(RegionName),
+    /// It is not to be waited for.
+    #[error("{0} was given up")]
+    GivenUp(RegionName),
+    /// Somebody has cut the way.
+    #[error("the link to {0} is cut")]
+    Cut(RegionName),
+    /// Its nodes do not answer.
+    #[error(transparent)]
+    Call(#[from] CallError),
+    /// Its token cannot be used.
+    #[error(transparent)]
+    Token(#[from] IdentityError),
+    /// The record cannot be read.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+}
+
+struct Neighbour {
+    token: String,
+    caller: Caller,
+    nodes: Vec<NodeInfo>,
+    /// Counts through `nodes`: one is asked for as long as it answers.
+    turn: AtomicUsize,
+}
+
+/// One process's calls to other regions.
+pub struct Links {
+    view: View,
+    records: Mutex<Mirror<Link>>,
+    neighbours: Mutex<BTreeMap<RegionName, Arc<Neighbour>>>,
+}
+
+impl Links {
+    /// Calls by the links in this view.
+    #[must_use]
+    pub fn new(view: View) -> Arc<Links> {
+        Arc::new(Links {
+            view,
+            records: Mutex::default(),
+            neighbours: Mutex::default(),
+        })
+    }
+
+    /// The names of the regions that are linked.
+    ///
+    /// # Errors
+    /// When a record cannot be read.
+    pub fn regions(&self) -> Result<Vec<String>, CatalogError> {
+        Ok(self
+            .view
+            .list::<Link>()?
+            .into_iter()
+            .filter_map(|link| link.record.token.and(Some(link.id)))
+            .collect())
+    }
+
+    fn link(&self, to: &RegionName) -> Result<Option<Arc<Stored<Link>>>, CatalogError> {
+        let mut records = self.records.lock().expect("no holder panics");
+        records.refresh(&self.view)?;
+        Ok(records.get(to.as_str()).cloned())
+    }
+
+    fn neighbour(&self, region: &RegionName, token: &str) -> Result<Arc<Neighbour>, IdentityError> {
+        let mut neighbours = self.neighbours.lock().expect("no holder panics");
+        if let Some(known) = neighbours.get(region).filter(|known| known.token == token) {
+            return Ok(known.clone());
+        }
+        let identity = Identity::from_token(token)?;
+        let neighbour = Arc::new(Neighbour {
+            token: token.to_owned(),
+            caller: Caller::new(&identity)?,
+            nodes: identity.map.nodes,
+            turn: AtomicUsize::new(0),
+        });
+        neighbours.insert(region.clone(), neighbour.clone());
+        Ok(neighbour)
+    }
+
+    /// Asks any node of another region.
+    ///
+    /// # Errors
+    /// After `Call` the question may have been acted on.
+    pub async fn call<Q: Serialize, A: DeserializeOwned>(
+        &self,
+        to: &RegionName,
+        method: &'static str,
+        question: &Q,
+    ) -> Result<A, LinkError> {
+        let link = self
+            .link(to)?
+            .ok_or_else(|| LinkError::Missing(to.clone()))?;
+        let token = link
+            .record
+            .token
+            .as_ref()
+            .ok_or_else(|| LinkError::GivenUp(to.clone()))?;
+        if link.record.is_cut {
+            return Err(LinkError::Cut(to.clone()));
+        }
+        let Neighbour {
+            caller,
+            nodes,
+            turn,
+            ..
+        } = &*self.neighbour(to, token)?;
+        travel(link.record.delay_ms).await;
+        let (first, mut failed) = (turn.load(Ordering::Relaxed), LinkError::Missing(to.clone()));
+        for at in first..first + nodes.len() {
+            let node = &nodes[at % nodes.len()];
+            match caller
+                .call(&node.id, node.address, method, question, ANSWER_TIMEOUT)
+                .await
+            {
+                Ok((delay_ms, answer)) => {
+                    travel(delay_ms).await;
+                    return Ok(answer);
+                }
+                Err(error) => failed = error.into(),
+            }
+            turn.fetch_max(at + 1, Ordering::Relaxed);
+            if !matches!(failed, LinkError::Call(CallError::Unreachable { .. })) {
+                break;
+            }
+        }
+        Err(failed)
+    }
+
+    /// Answers a method for other regions.
+    pub fn offer<Q, A, Fut>(
+        self: &Arc<Self>,
+        router: &mut Router,
+        method: &'static str,
+        handle: impl Fn(RegionName, Q) -> Fut + Send + Sync + 'static,
+    ) where
+        Q: DeserializeOwned + Send + 'static,
+        A: Serialize,
+        Fut: Future<Output = A> + Send + 'static,
+    {
+        let links = self.clone();
+        router.offer_to_neighbours(method);
+        router.on(method, move |requester: Requester, question| {
+            let begun = requester
+                .neighbour()
+                .map(|from| (links.link(from), handle(from.clone(), question)));
+            async move {
+                let (back, answer) = begun.ok_or("only other regions ask this")?;
+                let back = back.map_err(|error| error.to_string())?;
+                // The caller waits the delay out, so that it does not count against its time limit.
+                Ok((back.map_or(0, |link| link.record.delay_ms), answer.await))
+            }
+        });
+    }
+
+    /// Answers `wait_until_seen` on a node.
+    pub fn route(&self, router: &mut Router) {
+        let view = self.view.clone();
+        router.on(SEEN, move |_, revision: Revision| {
+            let view = view.clone();
+            async move {
+                view.reach(revision).await;
+                Ok(())
+            }
+        });
+    }
+
+    /// Waits until every node that answers goes by a change of the links.
+    ///
+    /// # Errors
+    /// When a record cannot be read.
+    pub async fn wait_until_seen(
+        view: &View,
+        caller: &Arc<Caller>,
+        revision: Revision,
+    ) -> Result<(), CatalogError> {
+        let mut asked = JoinSet::new();
+        for Stored { id, record, .. } in view.list::<NodeRecord>()? {
+            let caller = caller.clone();
+            asked.spawn(async move {
+                if let Ok(node) = id.parse()
+                    && let Err(error) = caller
+                        .call::<_, ()>(&node, record.address, SEEN, &revision, ANSWER_TIMEOUT)
+                        .await
+                {
+                    tracing::debug!(%error, "a node learns of the link when it is back");
+                }
+            });
+        }
+        asked.join_all().await;
+        Ok(())
+    }
+}
+
+async fn travel(delay_ms: u64) {
+    if delay_ms > 0 {
+        tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+    }
+}

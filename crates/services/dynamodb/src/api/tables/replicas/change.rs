@@ -1,0 +1,340 @@
+//! `ReplicaUpdates`. The change is written in this region alone, and its envoy tells the others.
+
+use quorate_base::UnixMillis;
+use quorate_control::{LinkError, Txn, retry};
+use quorate_dynamo_global::{Member, MemberState, Trouble};
+use quorate_dynamo_store::MemberId;
+
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::tables::delete::protected;
+use crate::api::tables::replicas::request::{Action, ReplicaRequest, Verb};
+use crate::global::{LOOK, Looked};
+use crate::model::{Billing, Global, StreamView, TableRecord, TableStatus};
+
+/// Changes the replicas, and returns the table as the answer shows it.
+pub(in crate::api::tables) async fn update(
+    context: &Context<'_>,
+    name: &str,
+    request: &ReplicaRequest,
+) -> Result<TableRecord, ApiError> {
+    request.check(&context.region.name)?;
+    let changed = retry(|| async {
+        let read = context.table(name).await?;
+        let change = Change {
+            context,
+            name,
+            request,
+            table: &read.record,
+            now: UnixMillis::now(),
+        };
+        let mut record = change.apply()?;
+        change.check_regions().await?;
+        context
+            .catalog()
+            .commit(Txn::new().replace(&read, &record))
+            .await?;
+        // AWS lists a new replica only later.
+        if request.count(Verb::Create) > 0 {
+            (record.status, record.global) = (TableStatus::Updating, read.record.global);
+        }
+        Ok::<_, Attempt>(record)
+    });
+    Ok(changed.await?)
+}
+
+/// Holds another change of a table against its replicas, and has them follow.
+pub(in crate::api::tables) fn check_settings(
+    record: &mut TableRecord,
+    before: &TableRecord,
+) -> Result<(), ApiError> {
+    if record.global.is_none() {
+        return Ok(());
+    }
+    check_fit(record, record.is_strong())?;
+    if !record.is_strong() && record.taps.open_stream() != before.taps.open_stream() {
+        return Err(ApiError::validation(
+            "Disabling Stream is not allowed for a Global Table replica.",
+        ));
+    }
+    record.publish_settings(before, UnixMillis::now());
+    Ok(())
+}
+
+/// Whether one replica may be deleted by itself.
+pub(in crate::api::tables) fn check_deletion(
+    name: &str,
+    global: &Global,
+    member: MemberId,
+) -> Result<(), ApiError> {
+    // A replica that is being created can be given up.
+    if global.group.is_changing() && global.group.members[&member].state != MemberState::Creating {
+        return Err(being_updated(name));
+    }
+    if global.group.is_strong {
+        return Err(wrong_count());
+    }
+    if global.is_recent_source(member, UnixMillis::now()) {
+        return Err(ApiError::validation(
+            "Replica cannot be deleted because it has acted as a source region for new replica(s) being added to the \
+             table in the last 24 hours.",
+        ));
+    }
+    Ok(())
+}
+
+fn check_fit(table: &TableRecord, is_strong: bool) -> Result<(), ApiError> {
+    if table.billing == Billing::Provisioned {
+        Err(ApiError::validation(
+            "Table write capacity should either be Pay-Per-Request or AutoScaled.",
+        ))
+    } else if is_strong && table.expiry_asked().is_some() {
+        Err(ApiError::not_in_strong_mode("Time to live settings"))
+    } else if is_strong && !table.local_indexes.is_empty() {
+        Err(ApiError::not_in_strong_mode("Local secondary indexes"))
+    } else {
+        Ok(())
+    }
+}
+
+fn being_updated(name: &str) -> ApiError {
+    ApiError::in_use(format_args!(
+        "Global table with name: '{name}' is being updated"
+    ))
+}
+
+fn wrong_count() -> ApiError {
+    ApiError::validation(
+        "Unsupported table replica count for global tables with MultiRegionConsistency set to STRONG",
+    )
+}
+
+struct Change<'a> {
+    context: &'a Context<'a>,
+    name: &'a str,
+    request: &'a ReplicaRequest,
+    table: &'a TableRecord,
+    now: UnixMillis,
+}
+
+impl Change<'_> {
+    /// The table as it is to be.
+    fn apply(&self) -> Result<TableRecord, ApiError> {
+        let is_strong = self.check_mode()?;
+        let mut record = self.table.clone();
+        let is_changing = record
+            .global
+            .as_ref()
+            .is_some_and(|global| global.group.is_changing());
+        let only_deletes = self.request.count(Verb::Delete) == self.request.actions.len();
+        if matches!(record.status, TableStatus::Creating | TableStatus::Deleting)
+            || (is_changing && !only_deletes)
+        {
+            return Err(being_updated(self.name));
+        }
+        if !is_strong && record.taps.open_stream().is_none() {
+            record.taps.begin_stream(
+                StreamView {
+                    old: true,
+                    new: true,
+                },
+                self.now,
+            );
+        }
+        let region = self.context.region.name.clone();
+        let mut global = record.global.take().unwrap_or_else(|| {
+            Box::new(Global::begin(
+                self.name,
+                &record,
+                MemberId(rand::random()),
+                region,
+                is_strong,
+            ))
+        });
+        for action in &self.request.actions {
+            self.act(action, &mut global)?;
+        }
+        check_fit(&record, is_strong)?;
+        record.global = Some(global);
+        Ok(record)
+    }
+
+    /// Whether the table is, or becomes, one in strong mode.
+    fn check_mode(&self) -> Result<bool, ApiError> {
+        let (request, group) = (
+            self.request,
+            self.table.global.as_ref().map(|global| &global.group),
+        );
+        let is_strong = group
+            .map(|group| group.is_strong)
+            .or(request.is_strong)
+            .unwrap_or(false);
+        let (creates, deletes) = (request.count(Verb::Create), request.count(Verb::Delete));
+        let witnesses = request
+            .actions
+            .iter()
+            .filter(|action| action.is_witness)
+            .count();
+        let why = if request.is_strong.is_some_and(|asked| asked != is_strong) {
+            "The MultiRegionConsistency of an existing global table cannot be changed"
+        } else if is_strong {
+            // Three regions come in one call, and go in one.
+            let fits = match group {
+                None => creates == 2 && witnesses < 2,
+                Some(group) => creates == 0 && [0, group.others().count()].contains(&deletes),
+            };
+            return fits.then_some(true).ok_or_else(wrong_count);
+        } else if witnesses > 0 {
+            "A witness requires MultiRegionConsistency set to STRONG"
+        } else if creates + deletes > 1 {
+            "Update table operation with more than one create or delete replica actions not allowed"
+        } else {
+            return Ok(false);
+        };
+        Err(ApiError::validation(why))
+    }
+
+    fn act(&self, action: &Action, global: &mut Global) -> Result<(), ApiError> {
+        let mut overrides = action.overrides.clone();
+        // AWS passes over indexes that are not there.
+        overrides
+            .indexes
+            .retain(|name, _| self.table.global_index(name).is_some());
+        match (action.verb, self.member_of(action).map(|(id, _)| id)) {
+            (Verb::Create, None) => {
+                let member = Member {
+                    is_witness: action.is_witness,
+                    ..Member::new(action.region.clone(), MemberState::Creating)
+                };
+                global.add(MemberId(rand::random()), member, overrides, self.now);
+            }
+            (Verb::Create, Some(_)) => return Err(self.exists()),
+            // Terraform takes these words for "gone already".
+            (_, None) if self.table.global.is_none() => {
+                return Err(ApiError::validation(
+                    "Replica specified in the Replica Update or Replica Delete action of the request was not found.",
+                ));
+            }
+            (_, None) => {
+                return Err(ApiError::validation(format!(
+                    "Update global table operation failed because one or more replicas were not part of the global table. \
+                     Please retry the request without these replicas: [{}].",
+                    action.region
+                )));
+            }
+            (Verb::Update, Some(id)) => global.set_overrides(id, overrides, self.now),
+            (Verb::Delete, Some(id)) => {
+                if !global.group.is_strong {
+                    check_deletion(self.name, global, id)?;
+                }
+                global.group.delete(id);
+            }
+            (Verb::Disassociate, _) if global.group.is_strong => {
+                return Err(ApiError::not_in_strong_mode("Disassociations"));
+            }
+            (Verb::Disassociate, _) if global.is_protected => {
+                return Err(ApiError::validation(
+                    "The replica is protected against disassociation. Set DisassociationProtectionEnabled to false first.",
+                ));
+            }
+            (Verb::Disassociate, Some(id)) => global.group.advance(id, MemberState::Leaving),
+        }
+        Ok(())
+    }
+
+    fn members(&self) -> impl Iterator<Item = (MemberId, &Member)> {
+        self.table.global.iter().flat_map(|global| {
+            global
+                .group
+                .others()
+                .chain([(global.group.own, global.group.here())])
+        })
+    }
+
+    fn member_of(&self, action: &Action) -> Option<(MemberId, &Member)> {
+        self.members().find(|(_, member)| {
+            (&member.region, member.is_witness) == (&action.region, action.is_witness)
+        })
+    }
+
+    fn exists(&self) -> ApiError {
+        ApiError::validation(format!(
+            "Failed to create a the new replica of table with name: '{}' because one or more replicas already existed as tables.",
+            self.name
+        ))
+    }
+
+    /// Asks partitions and other regions what the record does not say, so that nothing is left half made.
+    async fn check_regions(&self) -> Result<(), ApiError> {
+        if self.request.is_strong == Some(true)
+            && !self
+                .context
+                .region
+                .calls
+                .is_empty(self.name, self.table)
+                .await?
+        {
+            return Err(ApiError::validation(
+                "The table must be empty when MultiRegionConsistency is set to STRONG",
+            ));
+        }
+        for action in &self.request.actions {
+            let has_table = self
+                .member_of(action)
+                .is_some_and(|(_, member)| member.takes_part() && !member.is_witness);
+            if action.verb == Verb::Create {
+                self.check_newcomer(action).await?;
+            } else if action.verb == Verb::Delete
+                && has_table
+                && self.look(action).await?.is_protected
+            {
+                return Err(protected());
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_newcomer(&self, action: &Action) -> Result<(), ApiError> {
+        let looked = self.look(action).await?;
+        if looked.has_table && !action.is_witness {
+            return Err(self.exists());
+        }
+        let asked = self.request.actions.iter().map(|other| &other.region);
+        let mut regions = self
+            .members()
+            .map(|(_, member)| &member.region)
+            .chain(asked)
+            .chain([&self.context.region.name]);
+        match regions.find(|region| {
+            **region != action.region && !looked.neighbours.contains(&region.to_string())
+        }) {
+            Some(region) => Err(ApiError::validation(format!(
+                "Region {} has no link to {region}: see `quorate region link`",
+                action.region
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    async fn look(&self, Action { region, .. }: &Action) -> Result<Looked, ApiError> {
+        let links = &self.context.region.links;
+        let why = match links
+            .call::<_, Result<Looked, Trouble>>(region, LOOK, &self.name)
+            .await
+        {
+            Ok(Ok(looked)) => return Ok(looked),
+            Err(LinkError::Missing(_) | LinkError::GivenUp(_)) => {
+                return Err(ApiError::validation(format!(
+                    "Region {region} is not supported. The latest version of global tables are only supported in the \
+                     following regions: [{}]",
+                    links.regions()?.join(", ")
+                )));
+            }
+            Ok(Err(trouble)) => trouble.to_string(),
+            Err(error) => error.to_string(),
+        };
+        Err(ApiError::validation(format!(
+            "Region {region} cannot be reached: {why}"
+        )))
+    }
+}

@@ -1,0 +1,108 @@
+//! The members of `TableDescription` that tell of a global table.
+
+use serde_json::{Map, Value, json};
+
+use quorate_base::Arn;
+use quorate_dynamo_global::{Member, MemberState};
+
+use crate::api::context::Context;
+use crate::api::shown::present;
+use crate::api::tables::describe::class_name;
+use crate::model::{Overrides, Reads, TableRecord, TableStatus};
+
+pub(in crate::api::tables) fn describe(
+    context: &Context<'_>,
+    name: &str,
+    table: &TableRecord,
+    shown: &mut Map<String, Value>,
+) {
+    let Some(global) = &table.global else { return };
+    let group = &global.group;
+    let mut put = |member: &str, value: Value| shown.insert(member.to_owned(), value);
+    let (witnesses, replicas): (Vec<_>, Vec<_>) =
+        group.others().partition(|(_, member)| member.is_witness);
+    if table.status == TableStatus::Active && group.is_changing() {
+        put("TableStatus", json!("UPDATING"));
+    }
+    put("GlobalTableVersion", json!("2019.11.21"));
+    put(
+        "Replicas",
+        replicas
+            .iter()
+            .map(|(id, member)| replica(context, name, table, member, &global.overrides(*id)))
+            .collect(),
+    );
+    if !witnesses.is_empty() {
+        let one = |member: &Member| json!({ "RegionName": member.region, "WitnessStatus": status(member) });
+        put(
+            "GlobalTableWitnesses",
+            witnesses.iter().map(|(_, member)| one(member)).collect(),
+        );
+    }
+    if group.is_strong {
+        put("MultiRegionConsistency", json!("STRONG"));
+    } else {
+        put(
+            "DisassociationProtectionEnabled",
+            json!(global.is_protected),
+        );
+    }
+}
+
+fn status(member: &Member) -> &'static str {
+    match member.state {
+        MemberState::Creating => "CREATING",
+        MemberState::Active => "ACTIVE",
+        MemberState::Failed => "CREATION_FAILED",
+        MemberState::Leaving if !member.deletes => "UPDATING",
+        MemberState::Leaving | MemberState::Gone => "DELETING",
+    }
+}
+
+fn replica(
+    context: &Context<'_>,
+    name: &str,
+    table: &TableRecord,
+    member: &Member,
+    overrides: &Overrides,
+) -> Value {
+    let arn = Arn {
+        service: String::from("dynamodb"),
+        region: member.region.clone(),
+        account: context.account.clone(),
+        resource: format!("table/{name}"),
+    };
+    let index = |name: &String| {
+        with_reads(
+            json!({ "IndexName": name }),
+            overrides.indexes.get(name).copied().unwrap_or_default(),
+        )
+    };
+    let indexes: Vec<Value> = table
+        .global_indexes
+        .iter()
+        .map(|own| index(&own.name))
+        .collect();
+    let shown = json!({
+        "RegionName": member.region,
+        "ReplicaArn": arn.to_string(),
+        "ReplicaStatus": status(member),
+        "ReplicaStatusDescription": (member.state == MemberState::Failed).then_some("The region has another table of this name."),
+        "KMSMasterKeyId": overrides.key,
+        "ReplicaTableClassSummary": overrides.class.map(|class| json!({ "TableClass": class_name(class) })),
+        "GlobalSecondaryIndexes": (!indexes.is_empty()).then_some(indexes),
+    });
+    with_reads(shown, overrides.reads)
+}
+
+fn with_reads(mut shown: Value, reads: Reads) -> Value {
+    shown["ProvisionedThroughputOverride"] = reads
+        .provisioned
+        .map(|units| json!({ "ReadCapacityUnits": units }))
+        .into();
+    shown["OnDemandThroughputOverride"] = reads
+        .on_demand_max
+        .map(|units| json!({ "MaxReadRequestUnits": units }))
+        .into();
+    present(shown)
+}

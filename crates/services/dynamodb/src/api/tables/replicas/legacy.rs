@@ -1,0 +1,25 @@
+//! The operations of version 2017.11.29. AWS makes no such tables any more, and tools still ask for them.
+
+use serde_json::{Value, json};
+
+use crate::api::constraints::Fields;
+use crate::api::error::ApiError;
+
+pub(in crate::api::tables) fn answer_legacy(
+    operation: &str,
+    fields: &Fields<'_>,
+) -> Result<Value, ApiError> {
+    match operation {
+        "ListGlobalTables" => Ok(json!({ "GlobalTables": [] })),
+        "CreateGlobalTable" => Err(ApiError::invalid(
+            "Global tables version 2017.11.29 is not supported. Use UpdateTable with ReplicaUpdates.",
+        )),
+        _ => {
+            let name = fields.text("GlobalTableName")?;
+            Err(ApiError::dynamodb(
+                "GlobalTableNotFoundException",
+                format!("Global table with name '{name}' does not exist."),
+            ))
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! What `UpdateTable` says about replicas, held against itself.
+
+use std::collections::BTreeSet;
+
+use quorate_base::RegionName;
+
+use crate::api::constraints::{Fields, check, required};
+use crate::api::error::ApiError;
+use crate::api::tables::rules::table_class;
+use crate::model::{Overrides, Reads};
+
+const KEY_LENGTH_MAX: usize = 2_048;
+/// Actions of one request: more than AWS has regions.
+const ACTIONS_MAX: usize = 100;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verb {
+    Create,
+    Update,
+    Delete,
+    Disassociate,
+}
+
+pub(super) struct Action {
+    pub(super) verb: Verb,
+    pub(super) region: RegionName,
+    pub(super) is_witness: bool,
+    pub(super) overrides: Overrides,
+}
+
+pub(in crate::api::tables) struct ReplicaRequest {
+    pub(super) actions: Vec<Action>,
+    /// `MultiRegionConsistency`.
+    pub(super) is_strong: Option<bool>,
+}
+
+impl ReplicaRequest {
+    /// None when the request is about something else.
+    pub(in crate::api::tables) fn read(
+        fields: &Fields<'_>,
+    ) -> Result<Option<ReplicaRequest>, ApiError> {
+        let is_strong = fields
+            .choice("MultiRegionConsistency", &["EVENTUAL", "STRONG"])?
+            .map(|mode| mode == "STRONG");
+        let mut actions = Vec::new();
+        for (name, is_witness) in [
+            ("ReplicaUpdates", false),
+            ("GlobalTableWitnessUpdates", true),
+        ] {
+            let list = fields.structures(name, "ReplicationGroupUpdate")?;
+            if list
+                .as_ref()
+                .is_some_and(|list| !(1..=ACTIONS_MAX).contains(&list.len()))
+            {
+                return Err(ApiError::invalid(format_args!(
+                    "{name} must have between 1 and {ACTIONS_MAX} elements"
+                )));
+            }
+            for update in list.iter().flatten() {
+                actions.push(Action::read(update, is_witness)?);
+            }
+        }
+        Ok((is_strong.is_some() || !actions.is_empty())
+            .then_some(ReplicaRequest { actions, is_strong }))
+    }
+
+    pub(super) fn count(&self, verb: Verb) -> usize {
+        self.actions
+            .iter()
+            .filter(|action| action.verb == verb)
+            .count()
+    }
+
+    pub(super) fn check(&self, own: &RegionName) -> Result<(), ApiError> {
+        if self.is_strong.is_some() && self.count(Verb::Create) == 0 {
+            return Err(ApiError::invalid(
+                "MultiRegionConsistency can only be specified when replicas are created",
+            ));
+        }
+        let mut regions = BTreeSet::new();
+        for Action {
+            verb,
+            region,
+            overrides,
+            ..
+        } in &self.actions
+        {
+            let why = match verb {
+                _ if !regions.insert(region) => {
+                    "Cannot target multiple actions at the same region in one request"
+                }
+                Verb::Create | Verb::Delete if region == own => {
+                    "Cannot add or delete the local region through ReplicaUpdates. Use CreateTable, DeleteTable, or \
+                     UpdateTable as required."
+                }
+                Verb::Update if *overrides == Overrides::default() => {
+                    "There are no actions specified in the Replica Update Action of the request."
+                }
+                Verb::Disassociate if region != own => "Only the local region can be disassociated",
+                Verb::Disassociate if self.actions.len() > 1 => {
+                    "Disassociate must be the only operation in the request"
+                }
+                _ => continue,
+            };
+            return Err(ApiError::validation(why));
+        }
+        Ok(())
+    }
+}
+
+impl Action {
+    fn read(update: &Fields<'_>, is_witness: bool) -> Result<Action, ApiError> {
+        let verbs = [
+            ("Create", Verb::Create),
+            ("Delete", Verb::Delete),
+            ("Update", Verb::Update),
+            ("Disassociate", Verb::Disassociate),
+        ];
+        let mut given = Vec::new();
+        for (name, verb) in &verbs[..if is_witness { 2 } else { verbs.len() }] {
+            given.extend(
+                update
+                    .structure(name, &format!("{name}ReplicationGroupMemberAction"))?
+                    .map(|fields| (*verb, fields)),
+            );
+        }
+        let [(verb, fields)] = &given[..] else {
+            return Err(ApiError::invalid(
+                "Each update of a replica must have exactly one action",
+            ));
+        };
+        let region = fields.text("RegionName")?;
+        if *verb == Verb::Disassociate {
+            required(
+                "DisassociationMode",
+                fields.choice("DisassociationMode", &["WAIT_FOR_REPLICATION"])?,
+            )?;
+        }
+        let has_overrides = !is_witness && matches!(verb, Verb::Create | Verb::Update);
+        Ok(Action {
+            verb: *verb,
+            region: region
+                .parse()
+                .map_err(|_| ApiError::validation(format!("Region {region} is not supported.")))?,
+            is_witness,
+            overrides: if has_overrides {
+                read_overrides(fields)?
+            } else {
+                Overrides::default()
+            },
+        })
+    }
+}
+
+fn read_overrides(fields: &Fields<'_>) -> Result<Overrides, ApiError> {
+    let indexes = fields.structures("GlobalSecondaryIndexes", "ReplicaGlobalSecondaryIndex")?;
+    let indexes = indexes
+        .iter()
+        .flatten()
+        .map(|index| Ok((index.text("IndexName")?.to_owned(), read_reads(index)?)));
+    Ok(Overrides {
+        class: fields
+            .string("TableClassOverride")?
+            .map(table_class)
+            .transpose()?,
+        key: fields.bounded("KMSMasterKeyId", KEY_LENGTH_MAX)?,
+        reads: read_reads(fields)?,
+        indexes: indexes.collect::<Result<_, ApiError>>()?,
+    })
+}
+
+fn read_reads(fields: &Fields<'_>) -> Result<Reads, ApiError> {
+    let units = |shape: &str, name: &str| {
+        let units = fields
+            .structure(shape, shape)?
+            .unwrap_or_default()
+            .long(name)?;
+        if let Some(units) = units.filter(|units| *units != -1) {
+            check(name, |violations, at| violations.at_least(at, units, 1))?;
+        }
+        Ok::<_, ApiError>(units)
+    };
+    Ok(Reads {
+        provisioned: units("ProvisionedThroughputOverride", "ReadCapacityUnits")?,
+        on_demand_max: units("OnDemandThroughputOverride", "MaxReadRequestUnits")?,
+    })
+}

@@ -1,0 +1,167 @@
+//! Visits the other regions of each global table, while this node's voter leads the catalog.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use quorate_control::{LinkError, Mirror, Replica};
+use quorate_dynamo_global::{Envoy, Group, Heard, MemberState, Members, Rounds, Standing, Trouble};
+use quorate_dynamo_store::{MemberId, Time};
+
+use crate::global::messages::{AsJson, VISIT, Visited};
+use crate::global::region::{Region, no_member};
+use crate::model::{Global, TableRecord};
+
+/// Longest time between two looks at who leads the catalog.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Pause between two rounds while nothing changes, and while a member comes or goes.
+const ROUND_EVERY: Duration = Duration::from_secs(3);
+const ROUND_SOON: Duration = Duration::from_millis(200);
+
+/// Keeps an envoy for each global table, until the future is dropped.
+pub async fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) {
+    let view = region.catalog.view();
+    let (mut bell, mut tables, mut envoys) = (
+        view.subscribe(),
+        Mirror::<TableRecord>::default(),
+        BTreeMap::new(),
+    );
+    loop {
+        bell.mark_unchanged();
+        let mut before = std::mem::take(&mut envoys);
+        if voter.sessions().is_ok() {
+            if let Err(error) = tables.refresh(view) {
+                tracing::warn!(%error, "global tables cannot be read");
+            }
+            for table in tables.iter() {
+                let Some(own) = table.record.global.as_ref().map(|global| global.group.own) else {
+                    continue;
+                };
+                let begin = || {
+                    AbortOnDropHandle::new(tokio::spawn(
+                        TableEnvoy {
+                            region: region.clone(),
+                            name: table.id.clone(),
+                            own,
+                        }
+                        .run(),
+                    ))
+                };
+                envoys.insert(own, before.remove(&own).unwrap_or_else(begin));
+            }
+        }
+        drop(before);
+        tokio::select! {
+            _ = bell.changed() => {}
+            () = sleep(LOOK_EVERY) => {}
+        }
+    }
+}
+
+struct TableEnvoy {
+    region: Arc<Region>,
+    name: String,
+    own: MemberId,
+}
+
+impl TableEnvoy {
+    async fn run(self) {
+        let (mut rounds, mut last) = (Rounds::default(), Ok(()));
+        let mut bell = self.region.catalog.view().subscribe();
+        loop {
+            let before = self.known();
+            let round = rounds.next(&self).await;
+            if let (Ok(()), Err(error)) = (&last, &round) {
+                tracing::info!(table = self.name, %error, "a global table waits for one of its regions");
+            }
+            last = round;
+            let is_changing = before
+                .as_ref()
+                .is_ok_and(|global| global.group.is_changing());
+            let news = async { while self.known() == before && bell.changed().await.is_ok() {} };
+            // Either way the next round is due.
+            let _ = timeout(if is_changing { ROUND_SOON } else { ROUND_EVERY }, news).await;
+        }
+    }
+
+    fn known(&self) -> Result<Global, Trouble> {
+        self.region
+            .table(&self.name)?
+            .route
+            .table
+            .record
+            .global_as(self.own)
+            .cloned()
+            .ok_or_else(no_member)
+    }
+}
+
+impl Envoy for TableEnvoy {
+    async fn merge(&self, members: &Members) -> Result<Group, Trouble> {
+        let table = self
+            .region
+            .change(&self.name, self.own, |global| global.group.merge(members))
+            .await?;
+        Ok(table
+            .record
+            .global_as(self.own)
+            .ok_or_else(no_member)?
+            .group
+            .clone())
+    }
+
+    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, Trouble> {
+        let route = self.region.table(&self.name)?.route;
+        let table = &route.table.record;
+        let (region, address) = table
+            .global_as(self.own)
+            .ok_or_else(no_member)?
+            .address(peer)?;
+        let visited: Result<Visited, Trouble> = match self
+            .region
+            .links
+            .call(region, VISIT, &(address, AsJson(table)))
+            .await
+        {
+            Err(LinkError::GivenUp(_)) => {
+                let mut without = group.clone();
+                without.advance(peer, MemberState::Gone);
+                return Ok(Heard::Present(without.members, None));
+            }
+            called => called.map_err(Trouble::unavailable)?,
+        };
+        let Some((AsJson(told), standing)) = visited? else {
+            return Ok(Heard::Absent);
+        };
+        self.region
+            .change(&self.name, self.own, |global| global.merge(&told))
+            .await?;
+        Ok(Heard::Present(told.group.members, standing))
+    }
+
+    async fn settle(&self, clock: Time, horizon: Time) -> Result<Standing, Trouble> {
+        self.region
+            .standing(&self.name, self.own, clock, horizon)
+            .await
+    }
+
+    async fn depart(&self, group: &Group) -> Result<(), Trouble> {
+        let departed = self
+            .region
+            .catalog
+            .update(&self.name, |table: &mut TableRecord| {
+                let is_same = table
+                    .global
+                    .as_ref()
+                    .is_some_and(|global| global.group == *group);
+                if is_same {
+                    table.leave_global();
+                }
+                is_same
+            });
+        departed.await.map(drop).map_err(Trouble::unavailable)
+    }
+}

@@ -1,0 +1,58 @@
+//! What nodes of different regions say to each other. Each answer is a `Result` with a `Trouble`.
+
+use serde::de::{DeserializeOwned, Error as _};
+use serde::ser::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use quorate_dynamo_global::Standing;
+use quorate_dynamo_store::MemberId;
+
+use crate::model::{Global, TableRecord};
+
+/// A table's name, answered with [`Looked`].
+pub(crate) const LOOK: &str = "dynamodb.global.look";
+/// [`Visit`], answered with [`Visited`].
+pub(super) const VISIT: &str = "dynamodb.global.visit";
+/// An [`Address`] and an `Ask`, answered with a `Reply`.
+pub(super) const ASK: &str = "dynamodb.global.ask";
+
+/// What `UpdateTable` wants to know of a region before it adds or deletes a replica there.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Looked {
+    pub(crate) has_table: bool,
+    pub(crate) is_protected: bool,
+    /// The regions that it is linked to.
+    pub(crate) neighbours: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Address {
+    pub(super) from: MemberId,
+    pub(super) to: MemberId,
+    /// The name of the receiver's table.
+    pub(super) table: String,
+}
+
+/// With the visitor's own table.
+pub(super) type Visit = (Address, AsJson<TableRecord>);
+/// None when the region does not have that member.
+pub(super) type Visited = Option<(AsJson<Global>, Option<Standing>)>;
+
+/// A record as the catalog has it. Records leave out empty fields, which the calls' own encoding cannot do.
+pub(super) struct AsJson<T>(pub(super) T);
+
+impl<T: Serialize> Serialize for AsJson<T> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        serde_json::to_string(&self.0)
+            .map_err(S::Error::custom)?
+            .serialize(to)
+    }
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for AsJson<T> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        serde_json::from_str(&String::deserialize(from)?)
+            .map(AsJson)
+            .map_err(D::Error::custom)
+    }
+}

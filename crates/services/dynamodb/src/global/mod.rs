@@ -1,0 +1,12 @@
+//! Global tables on real nodes: `quorate-dynamo-global` over the catalog, the links and the routing table.
+//!
+//! A partition's side of it is in `host::seat`.
+
+mod envoy;
+mod messages;
+mod reception;
+mod region;
+
+pub use envoy::run_envoys;
+pub(crate) use messages::{LOOK, Looked};
+pub use region::Region;

@@ -1,0 +1,119 @@
+//! What any node answers to other regions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{CatalogError, Txn, retry};
+use quorate_dynamo_global::{Ask, Reply, Trouble, deliver};
+use quorate_dynamo_store::Time;
+use quorate_region::transport::Router;
+
+use crate::global::messages::{ASK, Address, AsJson, LOOK, Looked, VISIT, Visit, Visited};
+use crate::global::region::{Region, no_member};
+use crate::model::{IdCounter, TableRecord};
+
+/// Members and settings are exchanged even while a partition has no leader.
+const STANDING_TIMEOUT: Duration = Duration::from_secs(3);
+
+impl Region {
+    pub(crate) fn route(self: &Arc<Self>, router: &mut Router) {
+        self.links.route(router);
+        let [looks, visits, asks] = [self, self, self].map(Arc::clone);
+        self.links
+            .offer(router, LOOK, move |_, name| looks.clone().look(name));
+        self.links
+            .offer(router, VISIT, move |_, visit| visits.clone().receive(visit));
+        self.links.offer(router, ASK, move |from, (address, ask)| {
+            asks.clone().answer(from, address, ask)
+        });
+    }
+
+    async fn look(self: Arc<Self>, name: String) -> Result<Looked, Trouble> {
+        let table = self
+            .catalog
+            .read::<TableRecord>(&name)
+            .await
+            .map_err(Trouble::unavailable)?;
+        Ok(Looked {
+            has_table: table.is_some(),
+            is_protected: table.is_some_and(|table| table.record.deletion_protection),
+            neighbours: self.links.regions().map_err(Trouble::unavailable)?,
+        })
+    }
+
+    async fn answer(
+        self: Arc<Self>,
+        from: RegionName,
+        address: Address,
+        ask: Ask,
+    ) -> Result<Reply, Trouble> {
+        let table = self.table(&address.table)?;
+        let caller = table
+            .route
+            .table
+            .record
+            .global_as(address.to)
+            .and_then(|global| global.group.members.get(&address.from));
+        if caller.is_none_or(|caller| caller.region != from || !caller.takes_part()) {
+            return Err(no_member());
+        }
+        deliver(&table, address.from, ask).await
+    }
+
+    async fn receive(
+        self: Arc<Self>,
+        (address, AsJson(visitor)): Visit,
+    ) -> Result<Visited, Trouble> {
+        let told = visitor.global.as_ref().ok_or_else(no_member)?;
+        if !retry(|| self.has_or_creates(&address, &visitor))
+            .await
+            .map_err(Trouble::unavailable)?
+        {
+            return Ok(None);
+        }
+        let own = self
+            .change(&address.table, address.to, |global| global.merge(told))
+            .await?;
+        let Some(global) = own.record.global_as(address.to) else {
+            return Ok(None);
+        };
+        let asked = async {
+            self.catalog.view().reach(own.revision).await;
+            self.standing(&address.table, address.to, Time::default(), Time::default())
+                .await
+        };
+        let standing = tokio::time::timeout(STANDING_TIMEOUT, asked)
+            .await
+            .map_err(Trouble::unavailable)
+            .and_then(|standing| standing);
+        let standing = standing.inspect_err(
+            |error| tracing::debug!(table = own.id, %error, "a visitor hears no standing"),
+        );
+        Ok(Some((AsJson(global.clone()), standing.ok())))
+    }
+
+    /// Whether there is a table of that name afterwards.
+    async fn has_or_creates(
+        &self,
+        address: &Address,
+        visitor: &TableRecord,
+    ) -> Result<bool, CatalogError> {
+        if self
+            .catalog
+            .read::<TableRecord>(&address.table)
+            .await?
+            .is_some()
+        {
+            return Ok(true);
+        }
+        let Some(mut table) = visitor.replica(address.to, UnixMillis::now()) else {
+            return Ok(false);
+        };
+        let counter = self.catalog.read(IdCounter::ID).await?;
+        self.catalog
+            .commit(table.insertion(&address.table, counter.as_ref(), |_| Txn::new()))
+            .await?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,150 @@
+//! This region's tables and its ways to other regions, as one node reaches them.
+
+use std::sync::Arc;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{Catalog, Links, Stored};
+use quorate_dynamo_global::{Ask, Reply, Standing, Table, Trouble, Word, table_standing};
+use quorate_dynamo_store::{MemberId, PartitionId, Time};
+
+use crate::global::messages::{ASK, Address};
+use crate::messages::{Answer, Op};
+use crate::model::{Global, IndexNumber, TableRecord};
+use crate::routing::{Destination, PartitionCalls, TableRoute};
+
+/// What global tables work with on a node.
+pub struct Region {
+    pub(crate) catalog: Catalog,
+    pub(crate) calls: Arc<PartitionCalls>,
+    pub(crate) links: Arc<Links>,
+}
+
+pub(super) fn no_member() -> Trouble {
+    Trouble::unavailable("the table is no replica of that global table")
+}
+
+impl Global {
+    pub(super) fn address(&self, to: MemberId) -> Result<(&RegionName, Address), Trouble> {
+        let (region, table) = self.place_of(to).ok_or_else(no_member)?;
+        Ok((
+            region,
+            Address {
+                from: self.group.own,
+                to,
+                table,
+            },
+        ))
+    }
+}
+
+impl Region {
+    pub(super) fn table(&self, name: &str) -> Result<RoutedTable<'_>, Trouble> {
+        let route = self
+            .calls
+            .table(name)
+            .map_err(Trouble::unavailable)?
+            .ok_or_else(no_member)?;
+        Ok(RoutedTable {
+            calls: &self.calls,
+            route,
+        })
+    }
+
+    /// Asks a peer of a table.
+    pub(crate) async fn ask(&self, name: &str, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
+        let route = self.table(name)?.route;
+        let (region, address) = route
+            .table
+            .record
+            .global
+            .as_ref()
+            .ok_or_else(no_member)?
+            .address(to)?;
+        self.links
+            .call(region, ASK, &(address, ask))
+            .await
+            .map_err(|error| Trouble::Unknown(error.to_string()))?
+    }
+
+    /// Changes what the table knows of its global table, if it is that member. Returns its newest record.
+    pub(super) async fn change(
+        &self,
+        name: &str,
+        member: MemberId,
+        change: impl Fn(&mut Global),
+    ) -> Result<Stored<TableRecord>, Trouble> {
+        let changed = self.catalog.update(name, |table: &mut TableRecord| {
+            let before = table.clone();
+            if table.global_as(member).is_some() {
+                table.change_global(UnixMillis::now(), &change);
+            }
+            *table != before
+        });
+        changed.await.map_err(Trouble::unavailable)
+    }
+
+    /// The member's standing, under the plan that this node knows.
+    pub(super) async fn standing(
+        &self,
+        name: &str,
+        member: MemberId,
+        clock: Time,
+        horizon: Time,
+    ) -> Result<Standing, Trouble> {
+        let table = self.table(name)?;
+        let Stored {
+            revision, record, ..
+        } = &*table.route.table;
+        let plan = record.global_as(member).ok_or_else(no_member)?.group.plan();
+        table_standing(
+            &table,
+            &Word {
+                revision: revision.0,
+                plan,
+                clock,
+                horizon,
+            },
+        )
+        .await
+    }
+}
+
+pub(super) struct RoutedTable<'a> {
+    calls: &'a PartitionCalls,
+    pub(super) route: Arc<TableRoute>,
+}
+
+impl RoutedTable<'_> {
+    async fn call(&self, position: u64, op: Op) -> Result<Answer, Trouble> {
+        let to = Destination::within(&self.route.table.id, &self.route.table.record, position);
+        self.calls
+            .repeat(&to, op)
+            .await
+            .map_err(|error| Trouble::Unknown(error.to_string()))
+    }
+}
+
+impl Table for RoutedTable<'_> {
+    fn partition_at(&self, position: u64) -> Option<PartitionId> {
+        self.route
+            .at(IndexNumber::TABLE, position)
+            .map(|route| PartitionId(route.number.0))
+    }
+
+    async fn answer_at(&self, position: u64, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
+        match self.call(position, Op::Peer(from, Box::new(ask))).await? {
+            Answer::Replied(reply) => Ok(*reply),
+            _ => Err(Trouble::unexpected()),
+        }
+    }
+
+    async fn standing_at(&self, position: u64, word: &Word) -> Result<(Standing, u64), Trouble> {
+        match self
+            .call(position, Op::Standing(position, word.clone()))
+            .await?
+        {
+            Answer::Standing(standing, last) => Ok((standing, last)),
+            _ => Err(Trouble::unexpected()),
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! A replica as the leader of a partition of a global table.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+
+use quorate_base::UnixMillis;
+use quorate_control::Stored;
+use quorate_dynamo_global::{
+    self as protocol, Ask, Hold, Leader, Progress, Reply, Trouble, Written,
+};
+use quorate_dynamo_store::{
+    Effect, HashRange, ItemKey, MemberId, Partition, Plan, ShareEffect, WriteOp,
+};
+
+use crate::global::Region;
+use crate::host::replica::{Replica, unread};
+use crate::host::settling::Settled;
+use crate::host::writes::wrote;
+use crate::messages::{Answer, Freshness, NotWritten, Op, Refusal};
+use crate::model::{PartitionRecord, TableRecord, TableStatus};
+
+/// What a replica keeps in memory of its global table.
+#[derive(Default)]
+pub(crate) struct SeatState {
+    /// Its table's name.
+    table: OnceLock<String>,
+    /// Whether a task gives it another plan, and whether one sends.
+    plans: AtomicBool,
+    sends: AtomicBool,
+    pub(super) progress: Progress,
+}
+
+#[derive(Clone)]
+pub(super) struct Seat {
+    pub(super) replica: Arc<Replica>,
+    pub(super) region: Arc<Region>,
+}
+
+impl Replica {
+    /// Whether a question is one for `Seat::answer`.
+    pub(super) async fn needs_seat(&self, op: &Op) -> Result<bool, Refusal> {
+        match op {
+            Op::Peer(..) | Op::Standing(..) => Ok(true),
+            // The log refuses a write that has missed the beginning of strong mode.
+            Op::Write { .. } => Ok(self.partition.is_strong()),
+            Op::Get { freshness, .. }
+            | Op::Query { freshness, .. }
+            | Op::Scan { freshness, .. }
+                if *freshness == Freshness::Strong =>
+            {
+                self.lead().await?;
+                Ok(self.partition.is_strong())
+            }
+            _ => Ok(false),
+        }
+    }
+}
+
+impl Seat {
+    /// Answers a question that concerns other regions.
+    pub(super) async fn answer(self, op: Op) -> Result<Answer, Refusal> {
+        self.replica.lead().await?;
+        let read = match op {
+            Op::Peer(from, ask) => {
+                // Batches take long, and must not hold up what else came on the connection.
+                tokio::task::yield_now().await;
+                return Ok(Answer::Replied(Box::new(
+                    protocol::answer(&self, from, *ask).await?,
+                )));
+            }
+            Op::Standing(position, word) => {
+                let (standing, last) = protocol::standing(&self, position, &word).await?;
+                return Ok(Answer::Standing(standing, last));
+            }
+            Op::Write { write, images } => return self.write(&write, images).await,
+            Op::Get { ref key, .. } => Some(self.partition().key(key).map_err(unread)?.into()),
+            Op::Query { ref plan, .. } => self.partition().position_of_query(plan).map(|at| {
+                HashRange {
+                    first: at,
+                    last: at,
+                }
+                .into()
+            }),
+            Op::Scan { ref plan, .. } => Some(plan.range.into()),
+            _ => None,
+        };
+        if let Some(span) = read {
+            protocol::catch_up(&self, span).await?;
+        }
+        self.replica.answer(op).await
+    }
+
+    async fn write(&self, op: &WriteOp, images: bool) -> Result<Answer, Refusal> {
+        let key = self.replica.key(op)?;
+        Ok(match protocol::write(self, &key, op).await? {
+            Written::Done(answer) => {
+                self.replica
+                    .heat
+                    .note_write(answer.old_bytes.max(answer.new_bytes) as u64, || {
+                        Some(key.position())
+                    });
+                wrote(*answer, images)
+            }
+            Written::Refused(why) => Answer::NotWritten(why.into()),
+            Written::Conflict => Answer::NotWritten(NotWritten::ReplicatedConflict),
+        })
+    }
+
+    /// Starts what the table's record makes due. It runs beside the other duties: a cut may last for days.
+    pub(super) fn look(self, table: &Stored<TableRecord>, bell: &Arc<Notify>) {
+        let plan = match &table.record.global {
+            Some(global) => global.group.plan(),
+            // It stays closed to writes.
+            None if table.record.status == TableStatus::Deleting => return,
+            None => Plan::default(),
+        };
+        let (sharing, revision) = (self.partition().sharing(), table.revision.0);
+        let seat = self.clone();
+        if sharing.lacks(revision, &plan) {
+            self.start(|state| &state.plans, bell, async move {
+                protocol::follow(&seat, revision, &plan).await
+            });
+        } else if protocol::has_work(&sharing) {
+            self.start(|state| &state.sends, bell, async move {
+                protocol::keep(&seat, &seat.replica.seat.progress).await
+            });
+        }
+    }
+
+    fn start(
+        self,
+        flag: fn(&SeatState) -> &AtomicBool,
+        bell: &Arc<Notify>,
+        work: impl Future<Output = Result<(), Trouble>> + Send + 'static,
+    ) {
+        if flag(&self.replica.seat).swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let bell = bell.clone();
+        tokio::spawn(async move {
+            let done = work.await;
+            flag(&self.replica.seat).store(false, Ordering::Release);
+            match done {
+                Ok(()) => bell.notify_one(),
+                Err(error) => {
+                    tracing::debug!(partition = %self.replica.number, %error, "other regions are served later")
+                }
+            }
+        });
+    }
+
+    fn table(&self) -> Result<&str, Trouble> {
+        let known = &self.replica.seat.table;
+        if let Some(name) = known.get() {
+            return Ok(name);
+        }
+        let read = self
+            .region
+            .catalog
+            .view()
+            .read::<PartitionRecord>(&self.replica.number.record_id());
+        let stored = read
+            .map_err(Trouble::unavailable)?
+            .ok_or(Trouble::Elsewhere)?;
+        Ok(known.get_or_init(|| stored.record.table_name))
+    }
+}
+
+impl Leader for Seat {
+    fn partition(&self) -> &Partition {
+        &self.replica.partition
+    }
+
+    fn leads(&self) -> bool {
+        self.replica.group.leadership().own
+    }
+
+    fn now_ms(&self) -> u64 {
+        UnixMillis::now().0
+    }
+
+    fn jitter(&self, max: Duration) -> Duration {
+        max.mul_f64(rand::random())
+    }
+
+    fn changed(&self) -> impl Future<Output = ()> + Send {
+        self.replica
+            .group
+            .applied_beyond(self.replica.group.applied_index())
+    }
+
+    async fn confirm(&self) -> Result<(), Trouble> {
+        Ok(self.replica.confirmed(|| ()).await?)
+    }
+
+    async fn hold(&self, keys: &[ItemKey]) -> Result<Hold, Trouble> {
+        let term = self.replica.lead().await?;
+        let latch = self.replica.latch(keys).await?;
+        self.replica.drain(keys).await?;
+        Ok(Hold { term, latch })
+    }
+
+    async fn commit(&self, effect: ShareEffect, hold: Option<Hold>) -> Result<bool, Trouble> {
+        let effect = Effect::Share(effect);
+        let settled = match hold {
+            Some(hold) => {
+                self.replica
+                    .submit(hold.term, &effect.encode(), hold)?
+                    .wait()
+                    .await?
+                    .0
+            }
+            None => self.replica.command(&effect).await?,
+        };
+        Ok(settled == Settled::Done)
+    }
+
+    async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
+        self.region.ask(self.table()?, to, ask).await
+    }
+}
+
+impl From<Trouble> for Refusal {
+    fn from(trouble: Trouble) -> Refusal {
+        match trouble {
+            Trouble::Elsewhere => Refusal::Elsewhere,
+            Trouble::Unavailable(why) => Refusal::Unavailable(why),
+            Trouble::Unknown(why) => Refusal::Unknown(why),
+        }
+    }
+}
+
+impl From<Refusal> for Trouble {
+    fn from(refusal: Refusal) -> Trouble {
+        match refusal {
+            Refusal::NotLeader(_) => Trouble::unavailable("another replica leads"),
+            Refusal::Elsewhere => Trouble::Elsewhere,
+            Refusal::Invalid(why) | Refusal::Unavailable(why) => Trouble::Unavailable(why),
+            Refusal::Unknown(why) => Trouble::Unknown(why),
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! What a table's record says of its global table. Regions exchange it, and end with the same in any order. Pure.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_dynamo_global::{Group, Member, MemberState, Members};
+use quorate_dynamo_store::MemberId;
+
+use crate::model::shared_settings::{Overrides, Settings};
+use crate::model::{DAY_MS, Filling, TableRecord, TableStatus};
+
+/// Orders the changes of a setting: the later one wins, and a change always wins over what its region had.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Edition {
+    at_ms: u64,
+    by: MemberId,
+}
+
+impl Edition {
+    fn next(self, by: MemberId, now: UnixMillis) -> Edition {
+        Edition {
+            at_ms: now.0.max(self.at_ms + 1),
+            by,
+        }
+    }
+}
+
+/// How a member was asked for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Terms {
+    /// The member that added it; none for the first.
+    source: Option<MemberId>,
+    since: UnixMillis,
+    edition: Edition,
+    overrides: Overrides,
+}
+
+/// A global table, seen from one region.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Global {
+    name: String,
+    pub(crate) group: Group,
+    edition: Edition,
+    settings: Settings,
+    terms: BTreeMap<MemberId, Terms>,
+    /// The own overrides that the table has taken. It may have been changed directly since.
+    applied: Edition,
+    /// AWS's `DisassociationProtectionEnabled`, of this replica alone.
+    pub(crate) is_protected: bool,
+}
+
+impl Global {
+    /// A global table whose only member so far is this table.
+    pub(crate) fn begin(
+        name: &str,
+        table: &TableRecord,
+        own: MemberId,
+        region: RegionName,
+        is_strong: bool,
+    ) -> Global {
+        let members = Members::from([(own, Member::new(region, MemberState::Active))]);
+        let terms = Terms {
+            source: None,
+            since: table.created_at,
+            edition: Edition::default(),
+            overrides: Overrides::default(),
+        };
+        Global {
+            name: name.to_owned(),
+            group: Group {
+                own,
+                is_strong,
+                members,
+            },
+            edition: Edition::default(),
+            settings: Settings::of(table),
+            terms: BTreeMap::from([(own, terms)]),
+            applied: Edition::default(),
+            is_protected: true,
+        }
+    }
+
+    pub(crate) fn add(
+        &mut self,
+        id: MemberId,
+        member: Member,
+        overrides: Overrides,
+        now: UnixMillis,
+    ) {
+        let own = self.group.own;
+        self.group.members.insert(id, member);
+        self.terms.insert(
+            id,
+            Terms {
+                source: Some(own),
+                since: now,
+                edition: Edition::default().next(own, now),
+                overrides,
+            },
+        );
+    }
+
+    pub(crate) fn overrides(&self, id: MemberId) -> Overrides {
+        self.terms
+            .get(&id)
+            .map(|terms| terms.overrides.clone())
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn set_overrides(&mut self, id: MemberId, overrides: Overrides, now: UnixMillis) {
+        if let Some(terms) = self.terms.get_mut(&id) {
+            terms.edition = terms.edition.next(self.group.own, now);
+            terms.overrides = overrides.over(terms.overrides.clone());
+        }
+    }
+
+    /// Whether a member has added another one within a day, and that one is still there.
+    pub(crate) fn is_recent_source(&self, id: MemberId, now: UnixMillis) -> bool {
+        self.terms.iter().any(|(added, terms)| {
+            terms.source == Some(id)
+                && now.millis_since(terms.since) < DAY_MS
+                && self
+                    .group
+                    .members
+                    .get(added)
+                    .is_some_and(Member::takes_part)
+        })
+    }
+
+    /// A member's region, and the name of its table there. Users see no witness, and may have a table of the same name.
+    pub(crate) fn place_of(&self, id: MemberId) -> Option<(&RegionName, String)> {
+        let member = self.group.members.get(&id)?;
+        Some((
+            &member.region,
+            if member.is_witness {
+                format!(":witness:{:016x}", id.0)
+            } else {
+                self.name.clone()
+            },
+        ))
+    }
+
+    /// Takes over what another region knows.
+    pub(crate) fn merge(&mut self, told: &Global) {
+        self.group.merge(&told.group.members);
+        if told.edition > self.edition {
+            (self.edition, self.settings) = (told.edition, told.settings.clone());
+        }
+        for (id, terms) in &told.terms {
+            if self
+                .terms
+                .get(id)
+                .is_none_or(|known| terms.edition > known.edition)
+            {
+                self.terms.insert(*id, terms.clone());
+            }
+        }
+    }
+
+    fn apply(&mut self, table: &mut TableRecord, now: UnixMillis) {
+        let here = self.group.here();
+        if here.is_witness {
+            return;
+        }
+        self.settings.apply(table, &here.region, now);
+        if let Some(terms) = self
+            .terms
+            .get(&self.group.own)
+            .filter(|terms| terms.edition > self.applied)
+        {
+            terms.overrides.apply(table, now);
+            self.applied = terms.edition;
+        }
+    }
+}
+
+impl TableRecord {
+    /// Whether it is a replica of a global table in strong mode.
+    pub(crate) fn is_strong(&self) -> bool {
+        self.global
+            .as_ref()
+            .is_some_and(|global| global.group.is_strong)
+    }
+
+    /// Its global table, if it is that member.
+    pub(crate) fn global_as(&self, member: MemberId) -> Option<&Global> {
+        self.global
+            .as_deref()
+            .filter(|global| global.group.own == member)
+    }
+
+    /// The table of another member, if that is still to be created.
+    pub(crate) fn replica(&self, member: MemberId, now: UnixMillis) -> Option<TableRecord> {
+        let mut global = self.global.clone()?;
+        global
+            .group
+            .members
+            .get(&member)
+            .filter(|new| new.state == MemberState::Creating)?;
+        (global.group.own, global.applied, global.is_protected) =
+            (member, Edition::default(), true);
+        let mut table = TableRecord {
+            global_indexes: Vec::new(),
+            sse_key_arn: None,
+            ..self.copy(Filling::Replica, now)
+        };
+        table.prune_attributes();
+        global.apply(&mut table, now);
+        table.global = Some(global);
+        Some(table)
+    }
+
+    /// Has the other regions follow what a client has changed here.
+    pub(crate) fn publish_settings(&mut self, before: &TableRecord, now: UnixMillis) {
+        let settings = Settings::of(self);
+        if let Some(global) = &mut self.global
+            && settings != Settings::of(before)
+        {
+            (global.edition, global.settings) =
+                (global.edition.next(global.group.own, now), settings);
+        }
+    }
+
+    /// Changes what is known of the global table, and has the table follow.
+    pub(crate) fn change_global(&mut self, now: UnixMillis, change: impl FnOnce(&mut Global)) {
+        let Some(mut global) = self.global.take() else {
+            return;
+        };
+        change(&mut global);
+        let here = global.group.here();
+        if here.deletes {
+            self.status = TableStatus::Deleting;
+        } else if here.state == MemberState::Active {
+            if self.filling.take().is_some() {
+                self.activate();
+            }
+            global.apply(self, now);
+        }
+        self.global = Some(global);
+    }
+
+    /// Makes it a table of this region alone. One that never had all items goes, as does a witness.
+    pub(crate) fn leave_global(&mut self) {
+        let is_witness = self
+            .global
+            .take()
+            .is_some_and(|global| global.group.here().is_witness);
+        if self.filling.take().is_some() || is_witness {
+            self.status = TableStatus::Deleting;
+        }
+    }
+}

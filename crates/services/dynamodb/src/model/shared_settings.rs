@@ -1,0 +1,203 @@
+//! The settings of a global table: those that all regions have alike, and those that one region sets for another. Pure.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{Arn, RegionName, UnixMillis};
+
+use crate::model::{
+    AttributeDefinition, GlobalIndex, IndexNumber, IndexStatus, StreamView, TableClass,
+    TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
+};
+
+/// What is always the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Settings {
+    indexes: Vec<GlobalIndex>,
+    attributes: Vec<AttributeDefinition>,
+    throughput: Throughput,
+    ttl_attribute: Option<String>,
+    sse_key_arn: Option<String>,
+    stream: Option<StreamView>,
+}
+
+/// A replica's own limits of reads, as they were asked for.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Reads {
+    /// Without effect: global tables are billed on demand.
+    pub(crate) provisioned: Option<i64>,
+    /// -1 is AWS's word for none.
+    pub(crate) on_demand_max: Option<i64>,
+}
+
+/// What `ReplicaUpdates` has set for one replica.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Overrides {
+    pub(crate) class: Option<TableClass>,
+    pub(crate) key: Option<String>,
+    pub(crate) reads: Reads,
+    pub(crate) indexes: BTreeMap<String, Reads>,
+}
+
+impl Settings {
+    pub(super) fn of(table: &TableRecord) -> Settings {
+        let staying = table
+            .global_indexes
+            .iter()
+            .filter(|index| index.status != IndexStatus::Deleting);
+        Settings {
+            indexes: staying
+                .map(|index| GlobalIndex {
+                    status: IndexStatus::Creating,
+                    backfilling: false,
+                    ..index.clone()
+                })
+                .collect(),
+            attributes: table.attributes.clone(),
+            throughput: table.throughput.clone(),
+            ttl_attribute: table.expiry_asked().cloned(),
+            sse_key_arn: table.sse_key_arn.clone(),
+            stream: table.taps.open_stream().map(|stream| stream.view),
+        }
+    }
+
+    /// Makes the table follow, as far as its state allows. The next call does the rest.
+    pub(super) fn apply(&self, table: &mut TableRecord, region: &RegionName, now: UnixMillis) {
+        self.apply_indexes(table);
+        share_throughput(&self.throughput, &mut table.throughput);
+        let switch = match (&self.ttl_attribute, table.expiry_asked()) {
+            (Some(wanted), has) if has != Some(wanted) => {
+                Some((wanted.clone(), TtlStatus::Enabling))
+            }
+            (None, Some(has)) => Some((has.clone(), TtlStatus::Disabling)),
+            _ => None,
+        };
+        if let Some((attribute, status)) = switch {
+            table.ttl = Some(TimeToLive {
+                attribute,
+                status,
+                changed_at: now,
+            });
+        }
+        if self.sse_key_arn.is_some() != table.sse_key_arn.is_some() {
+            let here = |arn: &String| {
+                arn.parse().map_or_else(
+                    |_| arn.clone(),
+                    |arn| {
+                        Arn {
+                            region: region.clone(),
+                            ..arn
+                        }
+                        .to_string()
+                    },
+                )
+            };
+            table.sse_key_arn = self.sse_key_arn.as_ref().map(here);
+        }
+        if self.stream != table.taps.open_stream().map(|stream| stream.view) {
+            table.taps.end_stream(now);
+            if let Some(view) = self.stream {
+                table.taps.begin_stream(view, now);
+            }
+        }
+    }
+
+    fn definitions(&self, index: &GlobalIndex) -> Vec<AttributeDefinition> {
+        self.attributes
+            .iter()
+            .filter(|defined| index.keys.iter().any(|key| key.name == defined.name))
+            .cloned()
+            .collect()
+    }
+
+    fn apply_indexes(&self, table: &mut TableRecord) {
+        for index in &mut table.global_indexes {
+            let wanted = self.indexes.iter().find(|wanted| {
+                (&wanted.name, &wanted.keys, &wanted.projection)
+                    == (&index.name, &index.keys, &index.projection)
+                    && self
+                        .definitions(wanted)
+                        .iter()
+                        .all(|defined| table.attributes.contains(defined))
+            });
+            match wanted {
+                Some(wanted) => share_throughput(&wanted.throughput, &mut index.throughput),
+                None => (index.status, index.backfilling) = (IndexStatus::Deleting, false),
+            }
+        }
+        // An index that goes may hold the name of one that comes, or another type of its key.
+        if table
+            .global_indexes
+            .iter()
+            .any(|index| index.status == IndexStatus::Deleting)
+        {
+            return;
+        }
+        for wanted in &self.indexes {
+            if let (None, Some(number)) = (
+                table.global_index(&wanted.name),
+                table.last_index.0.checked_add(1),
+            ) {
+                table.last_index = IndexNumber(number);
+                table.global_indexes.push(GlobalIndex {
+                    number: table.last_index,
+                    ..wanted.clone()
+                });
+                table.attributes.extend(self.definitions(wanted));
+                table.attributes.sort_by(|a, b| a.name.cmp(&b.name));
+                table.attributes.dedup();
+                if table.status == TableStatus::Active {
+                    table.status = TableStatus::Updating;
+                }
+            }
+        }
+    }
+}
+
+fn share_throughput(from: &Throughput, to: &mut Throughput) {
+    *to = Throughput {
+        on_demand_read_max: to.on_demand_read_max,
+        ..from.clone()
+    };
+}
+
+impl Reads {
+    fn apply(self, throughput: &mut Throughput) {
+        if let Some(max) = self.on_demand_max {
+            throughput.on_demand_read_max = u64::try_from(max).ok();
+        }
+    }
+}
+
+impl Overrides {
+    /// These, and of the earlier ones what these do not name.
+    pub(super) fn over(self, earlier: Overrides) -> Overrides {
+        Overrides {
+            class: self.class.or(earlier.class),
+            key: self.key.or(earlier.key),
+            reads: Reads {
+                provisioned: self.reads.provisioned.or(earlier.reads.provisioned),
+                on_demand_max: self.reads.on_demand_max.or(earlier.reads.on_demand_max),
+            },
+            indexes: earlier.indexes.into_iter().chain(self.indexes).collect(),
+        }
+    }
+
+    pub(super) fn apply(&self, table: &mut TableRecord, now: UnixMillis) {
+        if let Some(class) = self.class.filter(|class| *class != table.class) {
+            (table.class, table.class_changed_at) = (class, Some(now));
+        }
+        if let (Some(key), Some(own)) = (&self.key, &mut table.sse_key_arn) {
+            own.clone_from(key);
+        }
+        self.reads.apply(&mut table.throughput);
+        for index in &mut table.global_indexes {
+            self.indexes
+                .get(&index.name)
+                .copied()
+                .unwrap_or_default()
+                .apply(&mut index.throughput);
+        }
+    }
+}
