@@ -86,7 +86,8 @@ def test_a_clone_takes_no_room_but_for_what_changes(region, clusters, source):
     print(f"cloned after {time.monotonic() - taken:.2f} s")
     database = clusters.begin("small")
     assert rows(database) == rows(source)
-    assert stored_bytes(region, "small") < BULK_BYTES
+    # The log of its own start counts until it has become pages.
+    until(lambda: stored_bytes(region, "small") < BULK_BYTES, BACK_S, "the clone takes less than one copy")
     clusters.delete("small")
 
 

@@ -9,7 +9,7 @@ from harness import faults, ports, roots
 from harness.aws import PASSWORD
 from harness.ledger import Ledger
 from harness.mysql import MysqlClusters, MysqlDatabase
-from harness.poll import holds, until
+from harness.poll import Late, holds, until
 from harness.stock import USER, StockServer, login, program
 
 BEFORE = [
@@ -93,8 +93,9 @@ def wait_status(database, **wanted):
         if wanted.items() <= found.items():
             return found
         assert found["Replica_SQL_Running"] == "Yes", found["Last_Error"]
+        raise Late(found)
 
-    return until(seen, 60, f"the status has {wanted}", quiet=(pymysql.OperationalError,))
+    return until(seen, 60, f"the status has {wanted}", quiet=(pymysql.OperationalError, Late))
 
 
 def catch_up(target, source):
@@ -153,7 +154,8 @@ def test_each_transaction_arrives_once_over_a_failover_and_a_crash_of_the_source
         call(target, "set_external_source_gtid_purged", server, 1, numbers.split("-")[-1])
         call(target, "set_external_source_with_auto_position", *account(source), 1, 0)
     assert "is running" in call(target, "start_replication")
-    with Ledger(source, writers=2, table=f"by_{by}") as ledger:
+    # One session applies all of it: on a busy machine faster writers leave it minutes behind.
+    with Ledger(source, writers=2, table=f"by_{by}", pause=0.1) as ledger:
         target.wait(f"select count(*) > 20 from by_{by}", 1)
         faults.kill_zone(whole, faults.zone_of(whole, source.engine, "primary"))
         ledger.wait_for_more(20)
