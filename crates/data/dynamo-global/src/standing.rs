@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_dynamo_store::{MemberId, Plan, ShareEffect, Time};
+use quorate_dynamo_store::{MemberId, Plan, ShareEffect, Stance, Time};
 
 use crate::leader::{Leader, Trouble, carry_out};
 use crate::receive::Table;
@@ -73,7 +73,9 @@ pub async fn standing(
         .map(|(member, _)| *member)
         .collect();
     let is_sent = sharing.needed() == sharing.next;
-    let delivered = match (filling.is_empty(), is_sent) {
+    // A replica that leaves with its table queues nothing, and a later copy may still carry those writes.
+    let is_all_queued = filling.is_empty() && sharing.plan.stance != Stance::Apart;
+    let delivered = match (is_all_queued, is_sent) {
         (true, true) => Some(sharing.clock.next()),
         (true, false) => partition
             .queued(sharing.needed(), 1)?

@@ -124,6 +124,14 @@ pub(crate) async fn rearrange(
                 world.state().given_up.insert(peer);
                 group.advance(peer, MemberState::Gone);
             }
+            (Mode::Eventual, 2, 7) => {
+                // It keeps its table, and another one comes at the same time.
+                world.state().given_up.insert(peer);
+                group.advance(peer, MemberState::Leaving);
+                group
+                    .members
+                    .insert(MemberId(world.number()), member(MemberState::Creating));
+            }
             _ => {
                 // Any region may be asked, once it has heard of the last change.
                 let agrees = |other: &Arc<Replica>| {
