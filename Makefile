@@ -13,7 +13,7 @@ BUILT = --package quorate
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build test quick install lint tidy applications roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build test test-all quick install lint tidy applications roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -30,12 +30,15 @@ build: ## Build the program as the tests run it.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
 # Roots wait for downloads, and the last crates leave a processor idle: they are made side by side.
-test: install tidy $(VENV)/ready ## Install what is missing, then run every check and test.
-	@$(MAKE) --no-print-directory roots applications & beside=$$!; \
+test: install tidy $(VENV)/ready ## Install what is missing, then run every check, and the tests but for tests/long.txt.
+	@$(MAKE) --no-print-directory roots & beside=$$!; \
 		$(LINTED) $(MAKE) --no-print-directory build BUILT='--workspace --all-targets'; built=$$?; \
 		wait $$beside && exit $$built
-	@$(LINTED) $(MAKE) --no-print-directory unit
+	@$(LINTED) scripts/in-memory $(MAKE) --no-print-directory unit
 	@$(MAKE) --no-print-directory driven
+
+test-all: install applications ## The same with the long tests: before a release, and after changes to failover or storage.
+	@QUORATE_LONG=1 $(MAKE) --no-print-directory test
 
 install:
 	@scripts/install test
@@ -104,7 +107,7 @@ integration: build roots $(VENV)/ready ## The real program, driven from outside 
 	@$(MAKE) --no-print-directory driven
 
 driven:
-	MAKEFLAGS= QUORATE_BIN=$(abspath $(TARGET))/debug/quorate scripts/integration $(PYTHON) $(PYTEST_ARGS)
+	MAKEFLAGS= QUORATE_BIN=$(abspath $(TARGET))/debug/quorate scripts/in-memory scripts/integration $(PYTHON) $(PYTEST_ARGS)
 
 released: build $(VENV)/ready ## The first release's own tests, against this program (PYTEST_ARGS="tests/test_instances.py").
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate scripts/released $(abspath $(PYTHON)) $(PYTEST_ARGS)

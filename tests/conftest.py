@@ -1,7 +1,9 @@
 """Fixtures: regions that end with the tests that use them, and their logs when a test fails."""
 
 import os
+import re
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -11,6 +13,8 @@ from harness.region import BINARY, Region
 
 KEEP = bool(os.environ.get("QUORATE_KEEP"))
 _open = []
+_LINES = Path(__file__).with_name("long.txt").read_text().splitlines()
+LONG = re.compile("|".join(line for line in _LINES if line and not line.startswith("#")))
 
 
 # Last, as the plugin that tries tests twice connects to pytest's first process in the old network.
@@ -28,6 +32,8 @@ def pytest_collection_modifyitems(items):
     for item in items:
         name = item.path.stem
         item.add_marker(pytest.mark.xdist_group("aurora" if name.startswith("test_aurora") else name))
+        if LONG.match(f"{item.path.name}::{item.name}"):
+            item.add_marker(pytest.mark.long)
 
 
 @pytest.hookimpl(tryfirst=True)

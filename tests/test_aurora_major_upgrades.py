@@ -72,7 +72,8 @@ def test_a_cluster_gets_another_major_version_with_all_that_it_has(clusters, lat
     books.ask("create table kept (n int primary key, name text, more hstore)")
     books.ask("insert into kept select n, 'é' || n, hstore('n', n::text) from generate_series(1, 5000) n")
     books.ask("create index kept_name on kept (name)")
-    moment = datetime.datetime.now(datetime.UTC)
+    # A restore may lack the last half second.
+    moment = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=1)
     restorable = lambda found: found.get("LatestRestorableTime") and found["LatestRestorableTime"] > moment
     clusters.wait("books", restorable, "what it has is archived")
     refused = error_of(clusters.api.modify_db_cluster, DBClusterIdentifier="books", EngineVersion=later)

@@ -229,9 +229,12 @@ def test_a_replica_whose_source_lost_its_log_is_copied_afresh(region, rds):
         {"ParameterName": name, "ParameterValue": str(value), "ApplyMethod": "immediate"} for name, value in values.items()
     ]
     rds.api.modify_db_parameter_group(**group, Parameters=parameters)
-    rds.modify("trimmed", **group)
     replica = Database(region, rds.replica("behind", "trimmed", AvailabilityZone="us-east-1b"))
     replica.wait("select count(*) from stock", 0)
+    # With so little log, two copies at once would end each other's streams.
+    saved = rds.api.get_waiter("db_snapshot_available")
+    saved.wait(DBInstanceIdentifier="trimmed", WaiterConfig={"Delay": 1, "MaxAttempts": 90})
+    rds.modify("trimmed", **group)
     source.wait("show max_slot_wal_keep_size", "1MB")
     faults.kill_zone(region, "us-east-1b")
     for _ in range(6):

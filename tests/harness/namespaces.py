@@ -11,7 +11,7 @@ from pathlib import Path
 
 from . import processes
 from .disks import Disk
-from .region import BINARY
+from .region import BINARY, TMP
 
 # A neighbour that does not exist: what is sent there is lost, as on a cut cable.
 _NOWHERE = "02:00:00:00:00:fe"
@@ -48,7 +48,7 @@ class Hosts:
         """With `disk_bytes`, each host has a disk of that size of its own, which can fail."""
         self.disk_bytes = disk_bytes
         self.disks = {}
-        self.folder = Path(tempfile.mkdtemp(prefix="quorate-hosts-", dir="/tmp"))
+        self.folder = Path(tempfile.mkdtemp(prefix="quorate-hosts-", dir=TMP))
         self.folder.chmod(0o755)
         # Each host has mounts of its own, in which a disk that is taken away here has to go, too.
         subprocess.run(["mount", "--bind", self.folder, self.folder], check=True)

@@ -18,6 +18,8 @@ from .poll import until
 
 ROOT = Path(__file__).resolve().parents[2]
 BINARY = Path(os.environ.get("QUORATE_BIN", ROOT / "target" / "debug" / "quorate")).resolve()
+# Not TMPDIR, which other accounts may not pass through.
+TMP = os.environ.get("QUORATE_TEST_TMP", "/tmp")
 COMMAND_S = 60
 START_S = 60
 STOP_S = 60
@@ -47,7 +49,7 @@ class Region:
     def __init__(self, names=("us-east-1",), nodes_per_zone=1, user=None, wrapper=(), **settings):
         """`user` is an account to run as, for tests that root runs; `wrapper` are words before `quorate up`."""
         # Engines may run as another account, so every folder above theirs must let it through.
-        self.folder = Path(tempfile.mkdtemp(prefix="quorate-test-", dir="/tmp"))
+        self.folder = Path(tempfile.mkdtemp(prefix="quorate-test-", dir=TMP))
         self.folder.chmod(0o755)
         self.data = self.folder / "data"
         self.names = list(names)

@@ -13,7 +13,7 @@ from . import ports, roots
 from .aws import PASSWORD
 from .mysql import MysqlDatabase
 from .poll import until
-from .region import _die_with_the_tests
+from .region import TMP, _die_with_the_tests
 
 USER = "outside"
 START_S = 90
@@ -40,7 +40,7 @@ class StockServer(MysqlDatabase):
 
     def __init__(self, engine, *options):
         self.engine, self.identifier = engine, f"stock {engine}"
-        self.folder = Path(tempfile.mkdtemp(prefix="quorate-stock-", dir="/tmp"))
+        self.folder = Path(tempfile.mkdtemp(prefix="quorate-stock-", dir=TMP))
         self.host, self.port = "127.0.0.1", ports.free_port()
         self.parameters = {"host": self.host, "port": self.port, "user": USER, "password": PASSWORD, "database": "shop"}
         self.place = [f"--datadir={self.folder}/data", f"--user={getpass.getuser()}"]
