@@ -18,6 +18,7 @@ from pathlib import Path
 
 import boto3
 from bench import print_machine
+from global_tables import REGIONS, global_tables
 from million import million, split_under_load
 from plot import latency_chart
 from region import BenchRegion, free_port
@@ -28,7 +29,7 @@ ITEMS = 10_000
 IDLE_TABLES = 500
 MILLION = 1_000_000
 SPLIT_BYTES = 16 << 20
-PARTS = ("ratios", "latency", "idle", "million", "streams", "backups", "split")
+PARTS = ("ratios", "latency", "idle", "million", "streams", "backups", "split", "global")
 PERCENTILES = {"p50": "p50_ms", "p90": "p90_ms", "p99": "p99_ms", "p99.9": "p999_ms"}
 
 
@@ -36,7 +37,7 @@ def main():
     args = parse_arguments()
     print_machine()
     wanted = (args.only,) if args.only else PARTS
-    if set(wanted) - {"split"}:
+    if set(wanted) - {"split", "global"}:
         with region_for(args) as (region, folder), dynoxide(args, folder) as other:
             ours = Target(region.endpoint, region.credentials())
             targets = [ours] + ([other] if other else [])
@@ -58,6 +59,9 @@ def main():
     if "split" in wanted:
         with region_for(args, dynamodb_split_bytes=SPLIT_BYTES) as (region, _):
             split_under_load(args, region, Target(region.endpoint, region.credentials()))
+    if "global" in wanted:
+        with region_for(args, regions=REGIONS) as (region, _):
+            global_tables(args, region, [Target(region.endpoint, region.credentials(), name) for name in REGIONS])
 
 
 @contextlib.contextmanager
@@ -88,12 +92,13 @@ def parse_arguments():
 class Target:
     """An endpoint and its credentials."""
 
-    def __init__(self, endpoint, credentials):
+    def __init__(self, endpoint, credentials, region="us-east-1"):
+        self.region = region
         self.endpoint, self.credentials = endpoint, credentials
         self.api = boto3.client(
             "dynamodb",
             endpoint_url=f"http://{endpoint}",
-            region_name="us-east-1",
+            region_name=region,
             aws_access_key_id=credentials[0],
             aws_secret_access_key=credentials[1],
         )
@@ -111,10 +116,11 @@ class Target:
         while self.api.describe_table(TableName=name)["Table"]["TableStatus"] != "ACTIVE":
             time.sleep(0.005)
 
-    def load(self, args, op, connections, fill=False, items=ITEMS, table="bench", seconds=None):
+    def load(self, args, op, connections, fill=False, items=ITEMS, table="bench", seconds=None, rate=None):
         command = [args.load, "--endpoint", self.endpoint, "--table", table, "--op", op]
         command += ["--connections", str(connections), "--items", str(items)]
         command += ["--seconds", str(seconds or args.seconds), *(["--fill"] if fill else [])]
+        command += ["--region", self.region, *(["--rate", str(rate)] if rate else [])]
         environment = {
             **os.environ, "AWS_ACCESS_KEY_ID": self.credentials[0], "AWS_SECRET_ACCESS_KEY": self.credentials[1]
         }

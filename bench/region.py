@@ -19,7 +19,8 @@ DRILL_S = 300
 class BenchRegion:
     """Started on entry, stopped on exit. `settings` go into its configuration."""
 
-    def __init__(self, binary, data, **settings):
+    def __init__(self, binary, data, regions=(), **settings):
+        self.regions = regions
         self.binary, self.data, self.settings = binary, data, settings
         self.api_port = free_port()
         self.process = None
@@ -32,6 +33,7 @@ class BenchRegion:
         config.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in self.settings.items()))
         arguments = [self.binary, "up", "--data", self.data, "--config", config]
         arguments += ["--api", f"127.0.0.1:{self.api_port}"]
+        arguments += [f"--region={name}" for name in self.regions]
         self.process = subprocess.Popen(arguments, stdout=self.log, stderr=subprocess.STDOUT, start_new_session=True)
         self.rds = None
         while self.rds is None:

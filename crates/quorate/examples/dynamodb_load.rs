@@ -44,6 +44,11 @@ struct Arguments {
     /// Host and port.
     #[arg(long)]
     endpoint: SocketAddr,
+    #[arg(long, default_value = "us-east-1")]
+    region: String,
+    /// Requests a second over all connections; without it as many as are answered.
+    #[arg(long)]
+    rate: Option<std::num::NonZeroU32>,
     /// The table: partition key `pk` (S), sort key `sk` (N).
     #[arg(long, default_value = "bench")]
     table: String,
@@ -139,7 +144,11 @@ impl Client {
     ) -> anyhow::Result<(Vec<u32>, u64)> {
         let (mut micros, mut failed) = (Vec::new(), 0);
         let mut next = client;
+        let started = tokio::time::Instant::now();
         loop {
+            if let Some(rate) = arguments.rate {
+                tokio::time::sleep_until(started + Duration::from_secs(next) / rate.get()).await;
+            }
             let asked = Instant::now();
             let over = if arguments.fill {
                 next >= arguments.items
@@ -190,7 +199,7 @@ impl Client {
         let scope = Scope {
             access_key: self.access_key.clone(),
             day: date[..8].to_owned(),
-            region: String::from("us-east-1"),
+            region: arguments.region.clone(),
             service: service.to_owned(),
         };
         let request = SignedRequest {
