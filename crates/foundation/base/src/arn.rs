@@ -34,7 +34,7 @@ impl FromStr for AccountId {
             Ok(AccountId(text.to_owned()))
         } else {
             Err(format!(
-                "`{text}` is not an account id: it has twelve digits"
+                "`{text}` is not an account id: it must have twelve digits"
             ))
         }
     }

@@ -140,7 +140,7 @@ impl Group {
         let (own, others): (Vec<Voter>, Vec<Voter>) =
             voters.iter().cloned().partition(|v| v.id() == self.own);
         let [own] = &own[..] else {
-            return Err(unavailable(&"this voter is not among those of its group"));
+            return Err(unavailable(&"this voter is not a member of its group"));
         };
         let settled = self.admission.settle(own, &others).await;
         settled.map_err(|e| unavailable(&e))?;
@@ -208,7 +208,7 @@ impl Group {
         if self.leadership() == gone
             && let Err(error) = self.raft.trigger().elect().await
         {
-            tracing::debug!(%error, "no votes were asked for");
+            tracing::debug!(%error, "no votes were requested");
         }
     }
 
@@ -261,7 +261,7 @@ impl Group {
     /// Stops this voter.
     pub async fn shutdown(&self) {
         if let Err(e) = self.raft.shutdown().await {
-            tracing::warn!(error = %e, "the group did not stop in order");
+            tracing::warn!(error = %e, "the group did not stop cleanly");
         }
         self.admission.close();
     }

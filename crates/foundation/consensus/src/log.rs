@@ -271,7 +271,7 @@ fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 
 #[derive(Debug, thiserror::Error)]
 enum DecodeError {
-    #[error("format {0:?} is not one that this build reads")]
+    #[error("this build cannot read format {0:?}")]
     Format(Option<u8>),
     #[error("damaged value: {0}")]
     Damaged(#[from] postcard::Error),

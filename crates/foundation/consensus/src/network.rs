@@ -162,7 +162,7 @@ pub(crate) fn route(raft: &Raft, admission: &Admission, router: &mut Router) {
 async fn answered<A>(takes_part: bool, answer: impl Future<Output = A>) -> Result<A, String> {
     if !takes_part {
         return Err(String::from(
-            "this voter's log is empty: it takes no part yet",
+            "this voter's log is empty: it does not participate yet",
         ));
     }
     Ok(answer.await)

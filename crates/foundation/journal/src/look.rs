@@ -113,7 +113,9 @@ fn look_at_journal(
     let later = first_batch_in(&rest, next);
     if !is_newest || is_damage(torn, later, synced) {
         let path = path.display();
-        let why = format!("the journal {path} is damaged at byte {end}, where it was synced");
+        let why = format!(
+            "the journal {path} is damaged at byte {end}, in a part that was already synced"
+        );
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     tracing::warn!(journal = %path.display(), at = end, bytes = rest.len(), "the torn end of a journal, which was never synced, is cut off");

@@ -20,7 +20,7 @@ const VALID_YEARS: i64 = 20;
 
 /// Why a certificate could not be made.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot make a certificate: {0}")]
+#[error("cannot create a certificate: {0}")]
 pub struct CaError(#[from] pub(crate) rcgen::Error);
 
 /// A certificate authority: its certificate, and the key that signs with it.

@@ -71,7 +71,7 @@ pub struct Identity {
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The text is no token of this kind and version.
-    #[error("this is no join token: {0}")]
+    #[error("this is not a valid join token: {0}")]
     Malformed(String),
     /// The file could not be read or written.
     #[error("cannot use the identity file {path}: {source}")]
@@ -184,7 +184,7 @@ impl Identity {
         })?;
         let json = BASE64
             .decode(text)
-            .map_err(|_| malformed("it is damaged or cut off"))?;
+            .map_err(|_| malformed("it is damaged or truncated"))?;
         serde_json::from_slice(&json).map_err(|e| malformed(&e.to_string()))
     }
 

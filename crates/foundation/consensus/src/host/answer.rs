@@ -170,7 +170,7 @@ impl Cell {
         }
         match ask {
             Ask::Append(rpc) if self.needs_a_state() && is_from_the_beginning(&rpc) => {
-                Answer::Refused(String::from("a replica that joins begins with a snapshot"))
+                Answer::Refused(String::from("a joining replica needs a snapshot first"))
             }
             Ask::Append(rpc) => {
                 let leader = rpc.vote.leader_id;
@@ -192,7 +192,7 @@ impl Cell {
                 if self.log.guard().promise(leader, Moment::now()) {
                     Answer::Done
                 } else {
-                    Answer::Refused(String::from("another leader is followed"))
+                    Answer::Refused(String::from("this replica follows another leader"))
                 }
             }
             Ask::Yield(to) => self.answer_heir(to),

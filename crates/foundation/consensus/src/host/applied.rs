@@ -182,7 +182,9 @@ impl Applied {
         }
         let answers = self.machine.apply(&commands, &self.mark.to_bytes())?;
         if answers.len() != commands.len() {
-            return Err(io::Error::other("not one answer for each command"));
+            return Err(io::Error::other(
+                "the number of answers differs from the number of commands",
+            ));
         }
         self.pace.note(entries.len() as u64, bytes);
         let mut answers = answers.into_iter();

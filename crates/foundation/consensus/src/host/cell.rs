@@ -287,7 +287,7 @@ impl Cell {
         self.log.guard().drop_lease();
         self.give_way(None);
         if let Err(e) = self.raft.shutdown().await {
-            tracing::warn!(group = %self.id, error = %e, "a replica did not stop in order");
+            tracing::warn!(group = %self.id, error = %e, "a replica did not stop cleanly");
         }
     }
 }

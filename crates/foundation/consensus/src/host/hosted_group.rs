@@ -105,7 +105,7 @@ impl HostedGroup {
         let proposal = Proposal { command, answer };
         self.cell.proposals.try_send(proposal).map_err(|e| {
             GroupError::Unavailable(String::from(match e {
-                mpsc::error::TrySendError::Full(_) => "too many proposals wait",
+                mpsc::error::TrySendError::Full(_) => "too many proposals are waiting",
                 mpsc::error::TrySendError::Closed(_) => "the replica has stopped",
             }))
         })?;

@@ -254,7 +254,7 @@ impl Host {
     fn begin_start(&self, id: GroupId) -> Result<Starting<'_>, GroupError> {
         let mut starting = self.starting.lock().expect("no holder panics");
         if self.registry.get(id).is_some() || !starting.insert(id) {
-            return Err(unavailable(format!("{id} runs here already")));
+            return Err(unavailable(format!("{id} is already running here")));
         }
         Ok(Starting(&self.starting, id))
     }
@@ -396,7 +396,7 @@ impl Host {
         while stopping.join_next().await.is_some() {}
         let log = self.log.clone();
         if let Err(e) = blocking::run(move || log.stop()).await {
-            tracing::warn!(error = %e, "the groups' log did not stop in order");
+            tracing::warn!(error = %e, "the groups' log did not stop cleanly");
         }
     }
 }
@@ -413,10 +413,10 @@ fn open_replica(
     let log = GroupLog::open(id, own, shared).map_err(unavailable)?;
     if let Err(e) = kept.load(id, machine) {
         // With its old state still there, the replica is sent another one.
-        tracing::error!(group = %id, error = %e, "a snapshot that was kept cannot be loaded");
+        tracing::error!(group = %id, error = %e, "a stored snapshot cannot be loaded");
     }
     if !machine.is_whole() {
-        let why = "its state was given up for a snapshot that cannot be loaded";
+        let why = "its state was discarded for a snapshot that cannot be loaded";
         return Err(unavailable(why));
     }
     let mark = match (machine.mark().map_err(unavailable)?, birth) {

@@ -90,7 +90,9 @@ impl RaftNetwork<Types> for Peer {
         match self.post.ask(self.group, Ask::Append(rpc)).await {
             Ok(Answer::Append(answer)) => Ok(answer),
             Ok(Answer::Refused(why)) => Err(refused(why)),
-            Ok(_) => Err(refused(String::from("an answer to something else"))),
+            Ok(_) => Err(refused(String::from(
+                "the answer does not match the request",
+            ))),
             Err(e) => Err(unreachable(&e)),
         }
     }
@@ -103,7 +105,7 @@ impl RaftNetwork<Types> for Peer {
         InstallSnapshotResponse<VoterId>,
         RPCError<VoterId, Voter, RaftError<VoterId, InstallSnapshotError>>,
     > {
-        let e = AnyError::error("snapshots go whole");
+        let e = AnyError::error("snapshots are sent in one piece");
         Err(RPCError::Network(NetworkError::new(&e)))
     }
 
@@ -134,7 +136,9 @@ impl RaftNetwork<Types> for Peer {
                 Ok(answer)
             }
             Ok(Answer::Refused(why)) => Err(refused(why)),
-            Ok(_) => Err(refused(String::from("an answer to something else"))),
+            Ok(_) => Err(refused(String::from(
+                "the answer does not match the request",
+            ))),
             Err(e) => Err(unreachable(&e)),
         }
     }

@@ -218,7 +218,7 @@ impl Post {
         {
             let mut queue = self.queue();
             if queue.waiting.len() >= MESSAGES_WAITING_MAX {
-                return Err(self.unreachable("too many messages wait for it"));
+                return Err(self.unreachable("too many messages are queued for it"));
             }
             if let Ask::Append(append) = &ask
                 && let Some(notice) = queue.notices.get(&group)
@@ -236,7 +236,7 @@ impl Post {
         }
         waiting
             .await
-            .unwrap_or_else(|_| Err(self.unreachable("the host stops")))
+            .unwrap_or_else(|_| Err(self.unreachable("the host is stopping")))
     }
 
     /// Tells the peer what the group committed; the answer matters only when it is a refusal. `waits` says whether more
@@ -331,7 +331,7 @@ impl Post {
 
     async fn exchange(&self, asks: Vec<(GroupId, Ask)>) -> Result<Vec<Answer>, CallError> {
         let hub = self.hub.upgrade();
-        let hub = hub.ok_or_else(|| self.unreachable("the host stops"))?;
+        let hub = hub.ok_or_else(|| self.unreachable("the host is stopping"))?;
         if !hub.talks_to(self.peer.id()) {
             return Err(self.unreachable("the link is cut, or this host has stopped"));
         }

@@ -45,7 +45,7 @@ impl SnapshotSender {
         vote: Vote,
     ) -> Result<Vote, String> {
         let _place = self.places.acquire().await.map_err(|e| e.to_string())?;
-        let hub = self.hub.upgrade().ok_or("the host stops")?;
+        let hub = self.hub.upgrade().ok_or("the host is stopping")?;
         let cell = hub.registry.get(group).ok_or("the group is stopped")?;
         // What the peer will have must stay within the log's reach.
         let _kept = cell.keep_log();

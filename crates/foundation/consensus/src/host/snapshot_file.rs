@@ -45,7 +45,7 @@ impl Drop for SnapshotFile {
             && let Err(e) = std::fs::remove_file(path)
             && e.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(error = %e, path = %path.display(), "a snapshot's file stays");
+            tracing::warn!(error = %e, path = %path.display(), "a snapshot file could not be removed");
         }
     }
 }

@@ -117,7 +117,7 @@ impl Admission {
                 Verdict::Forgot => {
                     tracing::warn!(
                         voter = %own,
-                        "this voter has lost its log: it votes again once the group has taken it out and in"
+                        "this voter has lost its log: it votes again after the group has removed and re-added it"
                     );
                     self.change_until_made(REMOVE, &question, others).await;
                     self.stand(Standing::Removed).await?;
@@ -126,7 +126,7 @@ impl Admission {
                     rounds += 1;
                     if rounds == ROUNDS_UNTIL_TOLD {
                         tracing::warn!(
-                            "this voter's log is empty: it waits until all other voters have said whether it ever had another"
+                            "this voter's log is empty: it waits for all other voters to report whether it had a log before"
                         );
                     }
                     tokio::time::sleep(PAUSE).await;
@@ -147,7 +147,7 @@ impl Admission {
         }
         self.change_until_made(ADMIT, &self.question(own), others)
             .await;
-        tracing::info!(voter = %own, "the group has taken this voter in again");
+        tracing::info!(voter = %own, "the group has re-added this voter");
         self.stand(Standing::Member).await
     }
 
@@ -175,7 +175,7 @@ impl Admission {
                     Ok(Change::NotHere(why)) | Err(why) => why,
                 };
                 if round == ROUNDS_UNTIL_TOLD {
-                    tracing::warn!(asked = %other, why, "the group cannot take this voter out and in yet");
+                    tracing::warn!(asked = %other, why, "the group cannot remove and re-add this voter yet");
                 }
             }
             tokio::time::sleep(PAUSE).await;

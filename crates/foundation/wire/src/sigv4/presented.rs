@@ -270,7 +270,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Fro
     let text = first.to_str().ok().filter(|_| values.next().is_none());
     text.map(|text| Some(text.trim())).ok_or_else(|| {
         refusal::incomplete(format!(
-            "The header '{name}' must come once, in plain ASCII."
+            "The header '{name}' must appear once, in plain ASCII."
         ))
     })
 }

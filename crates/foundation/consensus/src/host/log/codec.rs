@@ -40,7 +40,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 /// Why stored bytes are no value.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DecodeError {
-    #[error("format {0:?} is not one that this build reads")]
+    #[error("this build cannot read format {0:?}")]
     Format(Option<u8>),
     #[error("damaged value: {0}")]
     Damaged(#[from] postcard::Error),
