@@ -29,19 +29,19 @@ const MODULES: [(&str, &[&str]); 2] = [
 const MYSQL: [(&str, &str); 6] = [
     (
         "mariadb/quorate_aurora",
-        "drivers find no members of clusters",
+        "drivers cannot discover the members of clusters",
     ),
-    ("mariadb/quorate_iam", "no user comes in with a token"),
+    ("mariadb/quorate_iam", "users cannot log in with IAM tokens"),
     (
         "mariadb/in_step",
         "a KILL can end a commit's wait for the standby",
     ),
     (
         "mysql/quorate_aurora",
-        "drivers find no members of clusters",
+        "drivers cannot discover the members of clusters",
     ),
-    ("mysql/quorate_iam", "no user comes in with a token"),
-    ("mysql/relay_sync", "standbys answer later"),
+    ("mysql/quorate_iam", "users cannot log in with IAM tokens"),
+    ("mysql/relay_sync", "standbys acknowledge more slowly"),
 ];
 /// As in `modules.rs`.
 const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;

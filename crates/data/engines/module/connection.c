@@ -42,7 +42,7 @@ static bool next_setting(const char **at, char *word, char *value, size_t room)
 	while (is_blank(*from))
 		from++;
 	if (*from != '=')
-		refuse_connection("it is no list of settings");
+		refuse_connection("it is not a list of settings");
 	from++;
 	while (is_blank(*from))
 		from++;

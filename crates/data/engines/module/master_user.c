@@ -208,9 +208,9 @@ static void warn_of_old_repack(const char *extension)
 	SPI_execute(found, false, 1);
 	if (SPI_processed == 0 || !errstart(WARNING, NULL))
 		return;
-	errmsg("pg_repack %s repacks tables for superusers alone",
+	errmsg("pg_repack %s repacks tables only for superusers",
 		   SPI_getvalue(SPI_tuptable->rows[0], SPI_tuptable->description, 1));
-	errhint("Version 1.5.2 does it for a table's owner. VACUUM FULL and REINDEX CONCURRENTLY need no extension.");
+	errhint("Version 1.5.2 also allows the table's owner. VACUUM FULL and REINDEX CONCURRENTLY need no extension.");
 	errfinish(__FILE__, __LINE__, __func__);
 }
 

@@ -121,8 +121,13 @@ impl EngineAccount {
         if !self.switches {
             return Ok(());
         }
-        let failed =
-            |path: &Path| EngineError::io(format!("give {} to {}", path.display(), self.name));
+        let failed = |path: &Path| {
+            EngineError::io(format!(
+                "change the owner of {} to {}",
+                path.display(),
+                self.name
+            ))
+        };
         let mut waiting = vec![root.to_path_buf()];
         while let Some(path) = waiting.pop() {
             self.chown(&path).map_err(failed(&path))?;
@@ -162,7 +167,7 @@ impl EngineAccount {
     /// # Errors
     /// [`EngineError::Io`] when the folder belongs to somebody else.
     pub fn shut_out_others(&self, folder: &Path) -> Result<(), EngineError> {
-        let failed = || EngineError::io(format!("shut others out of {}", folder.display()));
+        let failed = || EngineError::io(format!("restrict access to {}", folder.display()));
         let mode = if self.switches { 0o710 } else { 0o700 };
         if self.switches {
             std::os::unix::fs::chown(folder, None, Some(self.gid)).map_err(failed())?;
@@ -187,7 +192,7 @@ impl EngineAccount {
                 Ok(found) => found,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
                 Err(error) => {
-                    return Err(EngineError::io(format!("look at {}", parent.display()))(
+                    return Err(EngineError::io(format!("inspect {}", parent.display()))(
                         error,
                     ));
                 }

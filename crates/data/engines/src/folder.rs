@@ -148,7 +148,7 @@ impl EngineFolder {
     /// start.
     pub(crate) fn prepare_socket(&self, account: &EngineAccount) -> Result<(), EngineError> {
         let base = self.socket.parent().unwrap_or(Path::new("/"));
-        let failed = || EngineError::io(format!("make the socket folder {}", base.display()));
+        let failed = || EngineError::io(format!("create the socket folder {}", base.display()));
         match DirBuilder::new().mode(0o711).create(base) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
                 return Err(failed()(error));
@@ -163,7 +163,7 @@ impl EngineFolder {
         {
             return Err(failed()(io::Error::new(
                 io::ErrorKind::PermissionDenied,
-                "it belongs to somebody else: remove it",
+                "it belongs to another user: remove it",
             )));
         }
         fs::set_permissions(base, fs::Permissions::from_mode(0o711)).map_err(failed())?;

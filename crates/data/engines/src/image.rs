@@ -28,7 +28,7 @@ pub fn pack(folder: &Path, file: &Path) -> Result<u64, EngineError> {
         to.into_inner().map_err(io::IntoInnerError::into_error)?;
         Ok(bytes_below(folder))
     };
-    let doing = format!("put {} into one file", folder.display());
+    let doing = format!("pack {} into one file", folder.display());
     packed().map_err(EngineError::io(doing))
 }
 
@@ -57,7 +57,7 @@ pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(),
         archive.set_ignore_zeros(true);
         archive.unpack(folder)
     };
-    let failed = || EngineError::io(format!("lay down {}", folder.display()));
+    let failed = || EngineError::io(format!("unpack {}", folder.display()));
     unpacked().map_err(failed())?;
     account.chown_tree(folder)?;
     // The folder itself has the mode of the one that was packed.

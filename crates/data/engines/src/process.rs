@@ -51,7 +51,7 @@ impl fmt::Display for ExitKind {
             ExitKind::Killed => f.write_str("it was killed, as asked"),
             ExitKind::Crashed { exit, .. } => f.write_str(exit),
             ExitKind::NoSpace(line) => write!(f, "the disk is full: {line}"),
-            ExitKind::LeaseLapsed => f.write_str("its node's lease lapsed"),
+            ExitKind::LeaseLapsed => f.write_str("its node's lease expired"),
             ExitKind::NodeGone => f.write_str("its node is gone"),
         }
     }

@@ -91,7 +91,7 @@ pub(crate) async fn sweep(data: &Path) -> Result<(), EngineError> {
             });
         }
         for pid in left {
-            tracing::warn!(pid = pid.as_raw(), data = %data.display(), "killing a process that an earlier run left");
+            tracing::warn!(pid = pid.as_raw(), data = %data.display(), "killing a process left over from an earlier run");
             let _ = kill(pid, Signal::SIGKILL);
         }
         tokio::time::sleep(PAUSE).await;

@@ -107,7 +107,7 @@ static int authenticate(Channel *channel, User *user)
 
 	if (!is_encrypted())
 	{
-		log_warning("Access denied for user '%s' with a token: tokens are taken over TLS alone", user->name);
+		log_warning("Access denied for user '%s' with a token: tokens are accepted only over TLS", user->name);
 		return REFUSED;
 	}
 	length = channel->read(channel, &packet);
@@ -116,7 +116,7 @@ static int authenticate(Channel *channel, User *user)
 
 static const Authentication about = {0x0202, "mysql_clear_password", authenticate, NULL, NULL};
 static Variable *variables[] = {
-	&(Variable){TEXT | READ_ONLY | NO_VARIABLE, "desk", "Where to ask about tokens.", NULL, NULL, &desk, ""},
+	&(Variable){TEXT | READ_ONLY | NO_VARIABLE, "desk", "Where tokens are verified.", NULL, NULL, &desk, ""},
 	NULL
 };
 

@@ -120,7 +120,7 @@ static Variable *variables[] = {
 	&(Variable){TEXT | READ_ONLY, "server_id", "The DB instance identifier.", NULL, NULL, &server_id, ""},
 	&(Variable){TEXT | READ_ONLY, "version", "The engine version of the cluster.", NULL, NULL, &version, ""},
 	&(Variable){TEXT, "members", "The cluster's members.", NULL, take_members, &members_told, ""},
-	&(Variable){BOOL | READ_ONLY | NOT_SHOWN, "reads", "Whether this member reads alone.", NULL, NULL, &reads, NULL},
+	&(Variable){BOOL | READ_ONLY | NOT_SHOWN, "reads", "Whether this member is read-only.", NULL, NULL, &reads, NULL},
 	NULL
 };
 
@@ -267,7 +267,7 @@ static int describe(void *of)
 }
 
 /* plugin.h: what the server looks for. */
-#define ABOUT "Quorate", "What drivers of Aurora's ask for", LICENSE_GPL
+#define ABOUT "Quorate", "Functions and tables that Aurora drivers query", LICENSE_GPL
 Plugin _mysql_plugin_declarations_[] = {
 	{DAEMON, &interface, "aurora", ABOUT, show_whether_it_reads, NULL, NULL, 0x0100, NULL, variables, NULL, 0},
 	{INFORMATION_SCHEMA, &interface, "REPLICA_HOST_STATUS", ABOUT, describe, NULL, NULL, 0x0100, NULL, NULL, NULL, 0},

@@ -99,7 +99,7 @@ static int authenticate(Channel *channel, User *user)
 
 	if (!is_encrypted())
 	{
-		log_warning("Access denied for user '%s' with a token: tokens are taken over TLS alone", user->name);
+		log_warning("Access denied for user '%s' with a token: tokens are accepted only over TLS", user->name);
 		return REFUSED;
 	}
 	length = channel->read(channel, &packet);
@@ -139,7 +139,7 @@ static int remember(void *of)
 
 static const Authentication about = {0x0201, "mysql_clear_password", authenticate, make_text, check_text, make_salt, 0, NULL};
 static Variable *variables[] = {
-	&(Variable){TEXT | READ_ONLY | NO_VARIABLE, "desk", "Where to ask about tokens.", NULL, NULL, &desk, ""},
+	&(Variable){TEXT | READ_ONLY | NO_VARIABLE, "desk", "Where tokens are verified.", NULL, NULL, &desk, ""},
 	NULL
 };
 

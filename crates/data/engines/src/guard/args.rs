@@ -40,7 +40,7 @@ impl GuardArgs {
                 break;
             }
             let name = arg.to_str().unwrap_or("?").to_owned();
-            let value = args.next().ok_or_else(|| format!("{name} wants a value"))?;
+            let value = args.next().ok_or_else(|| format!("{name} needs a value"))?;
             match name.as_str() {
                 "--account" => parsed.account = Some(parse_account(&value)?),
                 "--lock" => parsed.lock = Some(PathBuf::from(value)),
@@ -56,7 +56,7 @@ impl GuardArgs {
                 }
                 "--show" => match &mut parsed.view {
                     Some(view) => view.shown.push(PathBuf::from(value)),
-                    None => return Err(String::from("--show wants a --root before it")),
+                    None => return Err(String::from("--show needs a --root before it")),
                 },
                 "--beside" => match &mut parsed.view {
                     Some(view) => {
@@ -65,11 +65,11 @@ impl GuardArgs {
                             at: PathBuf::new(),
                         });
                     }
-                    None => return Err(String::from("--beside wants a --root before it")),
+                    None => return Err(String::from("--beside needs a --root before it")),
                 },
                 "--at" => match parsed.view.as_mut().and_then(|view| view.beside.as_mut()) {
                     Some(beside) => beside.at = PathBuf::from(value),
-                    None => return Err(String::from("--at wants a --beside before it")),
+                    None => return Err(String::from("--at needs a --beside before it")),
                 },
                 "--watch" if value == "no" => parsed.unwatched = true,
                 _ => return Err(format!("unknown option {name}")),
@@ -120,12 +120,12 @@ fn parse_account(value: &OsStr) -> Result<(u32, u32), String> {
         .to_str()
         .and_then(|text| text.split_once(':'))
         .and_then(|(uid, gid)| Some((uid.parse().ok()?, gid.parse().ok()?)))
-        .ok_or_else(|| String::from("--account wants UID:GID"))
+        .ok_or_else(|| String::from("--account needs UID:GID"))
 }
 
 fn number(value: &OsStr) -> Result<u64, String> {
     let number = value.to_str().and_then(|text| text.parse().ok());
-    number.ok_or_else(|| String::from("--lease wants nanoseconds"))
+    number.ok_or_else(|| String::from("--lease needs nanoseconds"))
 }
 
 #[cfg(test)]

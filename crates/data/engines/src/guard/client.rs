@@ -287,7 +287,7 @@ impl std::fmt::Display for GuardExit {
         match self {
             GuardExit::Ended(code) => write!(f, "exit status {code}"),
             GuardExit::Signaled(number) => write!(f, "signal {number}"),
-            GuardExit::LeaseLapsed => f.write_str("its lease lapsed"),
+            GuardExit::LeaseLapsed => f.write_str("its lease expired"),
             GuardExit::NodeGone => f.write_str("its node went away"),
             GuardExit::NotStarted => f.write_str("it could not be started"),
             GuardExit::Locked => f.write_str("its folder is locked by another process"),

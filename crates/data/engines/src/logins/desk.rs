@@ -86,7 +86,7 @@ impl LoginDesk {
             let (client, from) = match listener.accept().await {
                 Ok(taken) => taken,
                 Err(error) => {
-                    tracing::warn!(%error, "an engine cannot ask about a token");
+                    tracing::warn!(%error, "an engine's connection for token checks could not be accepted");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
@@ -98,7 +98,10 @@ impl LoginDesk {
                     // One that goes before it has its answer does not want it.
                     let _ = tokio::time::timeout(CLIENT_WAIT, serve(client, &judge)).await;
                 } else {
-                    tracing::warn!(?user, "somebody who is no engine asked about a token");
+                    tracing::warn!(
+                        ?user,
+                        "a process that is not an engine asked to verify a token"
+                    );
                 }
                 drop(place);
             });
@@ -133,13 +136,14 @@ async fn serve(mut client: TcpStream, judge: &Judge) -> io::Result<()> {
 }
 
 fn judged(judge: &Judge, name: &[u8], password: &[u8]) -> Result<(), String> {
-    let text = |bytes| std::str::from_utf8(bytes).map_err(|_| String::from("It is no text."));
+    let text =
+        |bytes| std::str::from_utf8(bytes).map_err(|_| String::from("It is not valid text."));
     let (name, token) = (text(name)?, text(password)?);
     // The engine adds the member last, so what a user's name holds cannot be taken for it.
     let asked = name
         .strip_prefix(BEFORE_USER)
         .and_then(|name| name.rsplit_once(BEFORE_MEMBER));
-    let (user, member) = asked.ok_or("The question names no user.")?;
+    let (user, member) = asked.ok_or("The request names no user.")?;
     judge(LoginQuestion {
         member,
         user,

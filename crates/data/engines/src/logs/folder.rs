@@ -168,7 +168,7 @@ impl LogFolder {
                 if file.metadata()?.is_file() {
                     Ok(Some(file))
                 } else {
-                    Err(io::Error::other("it is no file"))
+                    Err(io::Error::other("it is not a regular file"))
                 }
             }
             Err(Errno::ENOENT) => Ok(None),

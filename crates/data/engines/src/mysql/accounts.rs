@@ -16,7 +16,7 @@ use super::time_zones::load_time_zones;
 use super::writes::UNLOGGED;
 use crate::error::EngineError;
 
-const MAKE_MASTER: &str = "make the master user";
+const MAKE_MASTER: &str = "create the master user";
 
 /// What RDS grants to the master user.
 const MARIADB_PRIVILEGES: &str = "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, \
@@ -62,7 +62,7 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
     let run = |doing: &'static str, sql: String| async move { server.run(doing, &sql).await };
     if server.flavour() == Flavour::Mariadb {
         // Those that `mariadb-install-db` makes: the administrator stands in their place.
-        let doing = "remove the first accounts";
+        let doing = "remove the initial accounts";
         let shut = "DELETE FROM mysql.global_priv WHERE Host IN ('localhost', '127.0.0.1', '::1') \
                     AND User NOT IN ('mariadb.sys', 'rdsadmin')";
         run(doing, shut.to_owned()).await?;
@@ -72,20 +72,20 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
         "CREATE USER IF NOT EXISTS {REPLICATION_USER}@'%' REQUIRE SUBJECT {}",
         literal(&want.follower_subject)?
     );
-    run("make the followers' account", follower).await?;
+    run("create the replication account", follower).await?;
     let follows = format!("GRANT REPLICATION SLAVE ON *.* TO {REPLICATION_USER}@'%'");
-    run("make the followers' account", follows).await?;
+    run("create the replication account", follows).await?;
     set_master_password(server, &want.master_user, &want.master_hash).await?;
     make_procedures(server).await?;
     if let Some(name) = &want.database {
         let sql = format!("CREATE DATABASE IF NOT EXISTS {}", identifier(name));
-        run("make the first database", sql).await?;
+        run("create the initial database", sql).await?;
     }
     if let Err(error) = load_time_zones(server).await {
         // As where a parameter allows short statements only. The server's next start tries again.
-        tracing::warn!(%error, "a cluster begins without names of time zones");
+        tracing::warn!(%error, "a cluster starts without named time zones");
     }
-    run("write tables out", String::from("FLUSH TABLES")).await
+    run("flush the tables", String::from("FLUSH TABLES")).await
 }
 
 /// Brings the accounts and tables of a server that an earlier version made to what this one gives.

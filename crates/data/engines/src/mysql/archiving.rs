@@ -173,7 +173,7 @@ impl RunningMysql {
             }
         }
         Err(unexpected(
-            "its log begins later than what is archived ends",
+            "its log starts after the end of the archived log",
         ))
     }
 }

@@ -40,7 +40,8 @@ pub(super) fn provide(host: &MysqlHost) -> Option<PathBuf> {
         return Some(folder);
     }
     let made = own_folder(host, "character-sets-dir").and_then(|own| {
-        let own = own.ok_or_else(|| io::Error::other("its help names no folder of collations"))?;
+        let own =
+            own.ok_or_else(|| io::Error::other("its help output names no folder of collations"))?;
         make(&host.install.place, &own, &host.modules, &folder)
     });
     match made {

@@ -27,7 +27,7 @@ fn events(flavour: Flavour) -> &'static str {
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn note_disabled_events(server: &RunningMysql) -> Result<(), EngineError> {
-    const DOING: &str = "note which events are disabled";
+    const DOING: &str = "record which events are disabled";
     let events = events(server.flavour());
     let disabled = format!("SELECT db, name FROM {events} WHERE status <> 'ENABLED'");
     let any = format!("SELECT 1 FROM ({disabled} LIMIT 1) AS any_event");
@@ -63,7 +63,7 @@ pub async fn note_disabled_events(server: &RunningMysql) -> Result<(), EngineErr
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
 pub(super) async fn wake_events(server: &RunningMysql) -> Result<(), EngineError> {
-    const DOING: &str = "wake the events";
+    const DOING: &str = "re-enable the events";
     let but = if has_list(server).await? {
         format!("AND (db, name) NOT IN (SELECT db, name FROM {LIST})")
     } else {

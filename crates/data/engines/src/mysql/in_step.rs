@@ -43,12 +43,12 @@ pub(super) fn provide(host: &MysqlHost) -> Option<PathBuf> {
         Flavour::Mariadb => (
             OF_MARIADB,
             format!("in-step-{version}"),
-            "a KILL can end a commit's wait for the standby, and standbys answer later",
+            "a KILL can end a commit's wait for the standby, and standbys acknowledge more slowly",
         ),
         Flavour::Mysql => (
             OF_MYSQL,
             format!("relay-sync-{version}"),
-            "standbys answer later",
+            "standbys acknowledge more slowly",
         ),
     };
     let file = format!("{name}-{:016x}.so", fnv1a(built));
@@ -99,6 +99,6 @@ fn try_out(host: &MysqlHost, module: &Path) -> io::Result<()> {
     }
     fs::remove_file(module)?;
     Err(io::Error::other(
-        "its C library cannot load what this program was built with",
+        "its C library cannot load the module that this program was built with",
     ))
 }

@@ -78,7 +78,7 @@ impl MysqlInstall {
         let told = text.as_deref().and_then(parse_version);
         let told = told.filter(|(is, _)| *is == flavour);
         let (_, version) = told.ok_or_else(|| {
-            root.refuse(format!("{} does not tell its version", server.display()))
+            root.refuse(format!("{} does not report its version", server.display()))
         })?;
         check_age(flavour, version).map_err(|why| root.refuse(why))?;
         Ok(vec![MysqlInstall {
@@ -155,7 +155,7 @@ fn within(place: &Place, folders: &[&str], name: &str) -> Option<PathBuf> {
 fn check_age(flavour: Flavour, version: MysqlVersion) -> Result<(), String> {
     if flavour == Flavour::Mysql && version < MYSQL_MIN {
         return Err(format!(
-            "it has {flavour} {version}, and {MYSQL_MIN} is the oldest that is run here"
+            "it has {flavour} {version}, but the oldest supported version is {MYSQL_MIN}"
         ));
     }
     Ok(())
@@ -180,7 +180,7 @@ pub fn find_mysql(
             continue;
         };
         if let Err(why) = check_age(flavour, version) {
-            tracing::warn!(server = %server.display(), "an installation is passed over: {why}");
+            tracing::warn!(server = %server.display(), "an installation is skipped: {why}");
             continue;
         }
         let base = own_base(&place);
@@ -189,7 +189,7 @@ pub fn find_mysql(
             Flavour::Mysql => Some(server.clone()),
         };
         let Some(installer) = installer else {
-            tracing::warn!(server = %server.display(), "MariaDB without {INSTALLER} is of no use");
+            tracing::warn!(server = %server.display(), "MariaDB cannot be used without {INSTALLER}");
             continue;
         };
         found.entry(version).or_insert(MysqlInstall {

@@ -26,7 +26,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "binlog_format",
         true,
         Word(&["ROW"]),
-        "How changes are logged: by rows, on which copies and backups stand.",
+        "The binary log format. Replicas and backups depend on row format.",
     ),
     parameter(
         "binlog_row_image",
@@ -147,7 +147,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "innodb_io_capacity_max",
         true,
         Integer(100, U32_MAX),
-        "The same, when writing lags behind.",
+        "Operations a second that InnoDB may use when flushing lags behind.",
     ),
     parameter(
         "innodb_lock_wait_timeout",
@@ -183,7 +183,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "local_infile",
         true,
         Bool,
-        "Whether LOAD DATA LOCAL is taken.",
+        "Whether LOAD DATA LOCAL is allowed.",
     ),
     parameter(
         "lock_wait_timeout",
@@ -213,7 +213,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "long_query_time",
         true,
         Real(0, 31_536_000),
-        "Seconds from which on a query is slow.",
+        "Seconds above which a query counts as slow.",
     ),
     parameter(
         "lower_case_table_names",
@@ -237,7 +237,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "max_connections",
         true,
         Integer(10, 100_000),
-        "Connections at the same time.",
+        "Maximum number of simultaneous connections.",
     ),
     parameter(
         "max_heap_table_size",
@@ -255,7 +255,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "max_user_connections",
         true,
         Integer(0, U32_MAX),
-        "Connections of one account at the same time; 0 for no limit.",
+        "Maximum number of simultaneous connections of one account; 0 for no limit.",
     ),
     parameter(
         "net_read_timeout",
@@ -273,7 +273,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "performance_schema",
         false,
         Bool,
-        "Whether the Performance Schema is there.",
+        "Whether the Performance Schema is enabled.",
     ),
     parameter(
         "read_buffer_size",
@@ -351,7 +351,7 @@ pub(super) const PARAMETERS: [MysqlParameter; 57] = [
         "transaction_isolation",
         true,
         Word(ISOLATION),
-        "The isolation of transactions.",
+        "The transaction isolation level.",
     ),
     parameter(
         "wait_timeout",

@@ -48,7 +48,7 @@ impl PasswordHash {
         }
         Err(EngineError::Parameter {
             parameter: String::from("master password"),
-            why: String::from("it is no hash of a password"),
+            why: String::from("it is not a password hash"),
         })
     }
 

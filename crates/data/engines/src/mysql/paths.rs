@@ -164,7 +164,7 @@ impl MysqlPaths {
         strays::clear(&self.folder, &self.data(), &[]).await?;
         if !has_answered || (flavour == Flavour::Mariadb && !self.knows_source()) {
             self.forget_source().map_err(EngineError::io(format!(
-                "forget whom {} followed",
+                "reset the replication source of {}",
                 self.data().display()
             )))?;
         }

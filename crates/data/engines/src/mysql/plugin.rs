@@ -184,7 +184,7 @@ pub(super) async fn provide(
     if !found.folder.is_dir()
         && let Err(error) = fill_whole(host, &found)
     {
-        tracing::warn!(%error, "a server starts without our plugins");
+        tracing::warn!(%error, "a server starts without Quorate's plugins");
         return None;
     }
     Some(found)

@@ -41,7 +41,7 @@ const PROCEDURES: [(&str, &str); 9] = [
     (
         "rds_rotate_slow_log()",
         "BEGIN IF @@GLOBAL.read_only THEN \
-           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'A read replica gets this from its source'; END IF; \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on the source: a read replica gets the change from there'; END IF; \
          DROP TABLE IF EXISTS mysql.slow_log_backup; \
          CREATE TABLE IF NOT EXISTS mysql.slow_log_next LIKE mysql.slow_log; \
          RENAME TABLE mysql.slow_log TO mysql.slow_log_backup, mysql.slow_log_next TO mysql.slow_log; END",
@@ -49,7 +49,7 @@ const PROCEDURES: [(&str, &str); 9] = [
     (
         "rds_rotate_general_log()",
         "BEGIN IF @@GLOBAL.read_only THEN \
-           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'A read replica gets this from its source'; END IF; \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on the source: a read replica gets the change from there'; END IF; \
          DROP TABLE IF EXISTS mysql.general_log_backup; \
          CREATE TABLE IF NOT EXISTS mysql.general_log_next LIKE mysql.general_log; \
          RENAME TABLE mysql.general_log TO mysql.general_log_backup, mysql.general_log_next TO mysql.general_log; END",
@@ -91,7 +91,7 @@ const PROCEDURES: [(&str, &str); 9] = [
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub(super) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineError> {
-    const DOING: &str = "make the procedures";
+    const DOING: &str = "create the procedures";
     let known = "SELECT CAST(routine_name AS CHAR) AS name FROM information_schema.routines WHERE routine_schema = 'mysql'";
     let known = server.ask(DOING, known).await?;
     let known: Vec<String> = known.iter().filter_map(|row| row.get(0)).collect();
@@ -132,7 +132,7 @@ pub(super) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError> {
-    const DOING: &str = "do as users have configured";
+    const DOING: &str = "apply the users' configuration";
     let asked = format!(
         "SELECT CAST(GREATEST(COALESCE(MAX(IF(name = '{RETENTION}', value, NULL)), 0) * 3600, {}) AS CHAR) AS expiry, \
          CAST(COALESCE(MAX(IF(name = '{DELAY}', value, NULL)), 0) AS CHAR) AS delay, \

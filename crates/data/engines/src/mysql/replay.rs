@@ -120,12 +120,12 @@ impl Replay<'_> {
         reader.push(format!("--stop-position={WITHIN_SECOND_EVENT}").into());
         reader.push(log.into());
         run_beside(self.host, self.paths, "mysqlbinlog", reader).await?;
-        let doing = || EngineError::io("read what was logged before");
+        let doing = || EngineError::io("read the previous GTID set");
         let text = fs::read_to_string(&told).map_err(doing())?;
         fs::remove_file(&told).map_err(doing())?;
         previous_set(&text).ok_or_else(|| EngineError::Unexpected {
-            doing: String::from("look for what was logged before"),
-            answer: format!("{} does not say it", log.display()),
+            doing: String::from("look for the previous GTID set"),
+            answer: format!("{} does not contain it", log.display()),
         })
     }
 
@@ -154,7 +154,7 @@ impl Replay<'_> {
         client.push(option("defaults-file", &account_file(self.paths)));
         client.extend(["--binary-mode", "--max-allowed-packet=1073741824"].map(OsString::from));
         run_beside(self.host, self.paths, runs, client).await?;
-        fs::remove_file(&statements).map_err(EngineError::io("remove what was replayed"))
+        fs::remove_file(&statements).map_err(EngineError::io("remove the replayed logs"))
     }
 
     /// The program that writes a log's statements to a file.

@@ -113,7 +113,7 @@ impl RunningMysql {
         match tokio::time::timeout(QUIET_MAX, self.quiet_down()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, "a server stops in the middle of its work"),
-            Err(_) => tracing::debug!("a server that is to stop does not answer"),
+            Err(_) => tracing::debug!("a server does not answer the request to stop"),
         }
         self.process.stop(within).await
     }
@@ -313,7 +313,7 @@ impl RunningMysql {
         members.clone_into(&mut told.members);
         let text = wanted.render(self.flavour(), &self.paths, &self.additions)?;
         let sql = format!("SET GLOBAL aurora_members = {}", literal(members)?);
-        self.run("tell who the members are", &sql).await?;
+        self.run("publish the list of members", &sql).await?;
         self.account.write_private(&self.paths.config(), &text)?;
         *held = wanted;
         Ok(())

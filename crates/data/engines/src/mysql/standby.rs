@@ -67,7 +67,7 @@ pub async fn admit_standby(
     user: &str,
     subject: &str,
 ) -> Result<bool, EngineError> {
-    const DOING: &str = "make the standby's account";
+    const DOING: &str = "create the standby's account";
     let known = format!("SELECT User FROM mysql.user WHERE User LIKE '{USER_PREFIX}%'");
     let known: Vec<String> = names(&server.ask(DOING, &known).await?);
     let mut changed = false;
@@ -195,7 +195,7 @@ pub async fn go_on_alone(server: &RunningMysql) -> Result<(), EngineError> {
 }
 
 async fn set(server: &RunningMysql, wait_ms: &str, on: bool) -> Result<(), EngineError> {
-    let doing = "say how long commits wait for the standby";
+    let doing = "set how long commits wait for the standby";
     let (timeout, enabled) = variables(server);
     let limit = format!("SET GLOBAL {timeout} = {wait_ms}");
     server.run(doing, &limit).await?;
@@ -228,7 +228,7 @@ pub(super) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
         "SELECT 'yes' FROM DUAL WHERE @@GLOBAL.{enabled} = 1 AND @@GLOBAL.{timeout} = {}",
         forever(server)
     );
-    let rows = server.ask("ask how the standby stands", &asked).await?;
+    let rows = server.ask("query the standby's status", &asked).await?;
     Ok(!rows.is_empty())
 }
 
@@ -251,7 +251,7 @@ impl Counters {
             Flavour::Mysql => ("Rpl_semi_sync_source_", "yes_tx"),
         };
         let ask = format!("SHOW GLOBAL STATUS LIKE '{prefix}%'");
-        let rows = server.ask("ask how the standby stands", &ask).await?;
+        let rows = server.ask("query the standby's status", &ask).await?;
         let mut counters = Counters::default();
         for row in rows {
             let (name, value): (String, String) = mysql_async::from_row(row);

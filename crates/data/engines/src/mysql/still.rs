@@ -28,7 +28,7 @@ impl Standing {
         let since = Instant::now();
         while !stands(pid)? {
             if since.elapsed() > STAND_MAX {
-                return Err(io::Error::other("the server does not stand still"));
+                return Err(io::Error::other("the server did not pause"));
             }
             std::thread::sleep(LOOK_EVERY);
         }
@@ -78,7 +78,7 @@ impl RunningMysql {
             if stands(pid)? {
                 Ok(())
             } else {
-                Err(io::Error::other("the server went on while it was copied"))
+                Err(io::Error::other("the server resumed while it was copied"))
             }
         });
         let copied = copying.await.map_err(io::Error::other);

@@ -66,7 +66,7 @@ pub async fn install_in_place(
     }
     Err(EngineError::DataUnusable {
         data,
-        why: format!("{installer} has made no database"),
+        why: format!("{installer} did not create a database"),
     })
 }
 

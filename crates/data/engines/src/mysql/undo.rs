@@ -29,13 +29,13 @@ const TAGGED_GTID_EVENT: u8 = 42;
 /// [`EngineError::Mysql`], [`EngineError::Timeout`] when the leader does not tell what it has; [`EngineError::Io`]. Nothing has
 /// changed then.
 pub async fn undo_unanswered(paths: &MysqlPaths, leader: SocketAddr) -> Result<(), EngineError> {
-    let failed = || EngineError::io("look for what nobody had answered for");
+    let failed = || EngineError::io("look for unacknowledged transactions");
     let Some(log) = last_log(&paths.data()).map_err(failed())? else {
         return Ok(());
     };
     let has = GtidSet::parse(&executed_by(leader, &paths.client_tls()).await?);
     if let Some(at) = first_beyond(&log, &has).map_err(failed())? {
-        tracing::warn!(log = %log.display(), at, "what nobody had answered for is undone");
+        tracing::warn!(log = %log.display(), at, "unacknowledged transactions are discarded");
         let file = OpenOptions::new().write(true).open(&log);
         file.and_then(|file| {
             file.set_len(at)?;
@@ -62,7 +62,7 @@ fn first_beyond(log: &Path, has: &GtidSet) -> io::Result<Option<u64>> {
     let mut magic = [0; MAGIC.len()];
     file.read_exact(&mut magic)?;
     if magic != MAGIC {
-        return Err(io::Error::other("it is no binary log"));
+        return Err(io::Error::other("it is not a binary log"));
     }
     let mut at = MAGIC.len() as u64;
     loop {

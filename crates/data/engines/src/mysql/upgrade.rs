@@ -67,7 +67,7 @@ impl MysqlUpgrade {
         };
         if !prepared.is_empty() {
             return refused(format!(
-                "{} prepared transactions wait (XA RECOVER): commit them or roll them back",
+                "{} prepared transactions are pending (XA RECOVER): commit them or roll them back",
                 prepared.len()
             ));
         }

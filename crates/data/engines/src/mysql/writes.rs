@@ -26,7 +26,7 @@ impl RunningMysql {
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
     pub async fn stop_writes(&self, master_user: &str) -> Result<bool, EngineError> {
-        const DOING: &str = "have clients read only";
+        const DOING: &str = "make clients read-only";
         let privilege = match self.flavour() {
             Flavour::Mariadb => "READ_ONLY ADMIN",
             Flavour::Mysql => "CONNECTION_ADMIN",
@@ -48,7 +48,7 @@ impl RunningMysql {
         ];
         if let Err(error) = self.ask_apart(DOING, &role).await {
             // Users may have dropped the master user. Nobody writes then, and more storage helps.
-            tracing::warn!(%error, "nobody can free storage");
+            tracing::warn!(%error, "no user is able to write to free storage");
         }
         Ok(true)
     }
@@ -66,7 +66,7 @@ impl RunningMysql {
 
     /// Ends the statements of clients whose transactions have written something. A commit that waits for its standby goes on.
     async fn end_writes(&self) -> Result<(), EngineError> {
-        const DOING: &str = "end what clients write";
+        const DOING: &str = "end the clients' writes";
         let writers = format!(
             "SELECT p.id FROM information_schema.processlist p
                JOIN information_schema.innodb_trx t ON t.trx_mysql_thread_id = p.id

@@ -72,7 +72,7 @@ impl RunningPostgres {
         while !get::<bool>(&ask(&admin, doing, FLUSHED, &[&position]).await?[0], 0)? {
             if since.elapsed() > FLUSH_MAX {
                 return Err(EngineError::Timeout {
-                    doing: String::from("see the log on disk"),
+                    doing: String::from("wait for the log to reach the disk"),
                     waited_ms: millis(FLUSH_MAX),
                 });
             }
@@ -104,7 +104,7 @@ impl RunningPostgres {
         let (segments, end) = parts.ok_or_else(|| EngineError::Unexpected {
             doing: doing.to_owned(),
             answer: format!(
-                "timeline {} does not come from {}",
+                "timeline {} does not descend from {}",
                 end.timeline, after.timeline
             ),
         })?;

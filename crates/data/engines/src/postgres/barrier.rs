@@ -100,7 +100,9 @@ impl RunningPostgres {
         tokio::time::timeout(within, work)
             .await
             .map_err(|_| EngineError::Timeout {
-                doing: format!("see every commit wait for the standby {application_name}"),
+                doing: format!(
+                    "confirm that every commit waits for the standby {application_name}"
+                ),
                 waited_ms: millis(within),
             })?
     }
@@ -201,7 +203,7 @@ impl RunningPostgres {
         tokio::time::timeout(within, work)
             .await
             .map_err(|_| EngineError::Timeout {
-                doing: String::from("let commits go on without a standby"),
+                doing: String::from("let commits continue without a standby"),
                 waited_ms: millis(within),
             })?
     }

@@ -60,9 +60,9 @@ impl RunningPostgres {
         };
         match tokio::time::timeout(DELIVER_WAIT, deliver).await {
             Ok(Ok(_)) => Ok(CancelOutcome::Delivered),
-            Ok(Err(error)) => Err(EngineError::io("hand on a cancel request")(error)),
+            Ok(Err(error)) => Err(EngineError::io("forward a cancel request")(error)),
             Err(_) => Err(EngineError::Timeout {
-                doing: String::from("hand on a cancel request"),
+                doing: String::from("forward a cancel request"),
                 waited_ms: millis(DELIVER_WAIT),
             }),
         }

@@ -124,7 +124,7 @@ impl MemberPaths {
         let data = self.data();
         let needed = bytes_below(&data) + RESERVE_BYTES;
         let stat = nix::sys::statvfs::statvfs(self.root())
-            .map_err(|e| EngineError::io(format!("look at {}", data.display()))(e.into()))?;
+            .map_err(|e| EngineError::io(format!("inspect {}", data.display()))(e.into()))?;
         let free = stat.blocks_available() * stat.fragment_size();
         if free >= needed {
             return Ok(());

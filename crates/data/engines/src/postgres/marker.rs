@@ -94,7 +94,7 @@ impl MemberMarker {
             )));
         }
         if envelope.checksum != envelope.member.checksum() {
-            return Err(wrong(String::from("its checksum does not fit")));
+            return Err(wrong(String::from("its checksum does not match")));
         }
         Ok(Some(envelope.member))
     }

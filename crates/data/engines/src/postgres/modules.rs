@@ -64,13 +64,13 @@ macro_rules! module {
 
 static COMMIT_GUARD: Module = module!(
     "commit_guard",
-    "a cancel over TLS, or one by an administrator, that meets a commit waiting for its standby acknowledges that commit too \
-     early, and pg_cancel_backend is refused"
+    "pg_cancel_backend is refused, and a cancel over TLS or by an administrator acknowledges a commit too early if \
+     that commit is waiting for its standby"
 );
 static MASTER_USER: Module = module!(
     "master_user",
-    "the master user can create neither event triggers nor extensions that are not trusted, and nobody gets logical \
-     replication by rds_replication"
+    "the master user cannot create event triggers or untrusted extensions, and rds_replication does not grant logical \
+     replication"
 );
 
 /// Where the modules of one server are; none for one that cannot be had.
@@ -120,14 +120,14 @@ impl Module {
         }
         match self.build(host, paths, &file).await {
             Ok(()) => {
-                tracing::info!(module = %file.display(), "a module for servers is there");
+                tracing::info!(module = %file.display(), "a server module is installed");
                 Some(file)
             }
             Err(why) => {
                 if is_news(&file) {
                     let (name, loss) = (self.name, self.loss);
                     tracing::warn!(
-                        "the module {name} could not be built: {why}. Until it is, and the servers are started again, {loss}"
+                        "the module {name} could not be built: {why}. Until it is built and the servers are restarted, {loss}"
                     );
                 }
                 None
@@ -145,7 +145,7 @@ impl Module {
         let major = host.install.version().major;
         if !MAJORS.contains(&major) {
             return Err(format!(
-                "it is for PostgreSQL {} to {}, this is {major}",
+                "it supports PostgreSQL {} to {}, but this is {major}",
                 MAJORS.start(),
                 MAJORS.end()
             ));
@@ -158,7 +158,7 @@ impl Module {
         if let Some((_, bytes)) = carried.next() {
             match install(host, paths, file, Origin::Carried(bytes)).await {
                 Ok(()) => return Ok(()),
-                Err(why) => tracing::info!(why, "the module that this program carries does not do"),
+                Err(why) => tracing::info!(why, "the bundled module cannot be used"),
             }
         }
         install(host, paths, file, Origin::Compiler(self.source, major)).await

@@ -115,7 +115,7 @@ pub async fn server_state(client: &Client) -> Result<ServerState, EngineError> {
           FROM (SELECT pg_is_in_recovery() AS rec) r
          CROSS JOIN pg_control_checkpoint() c
           LEFT JOIN pg_stat_wal_receiver w ON true";
-    let row = ask(client, "ask where the server stands", QUERY, &[]).await?;
+    let row = ask(client, "query the server's log position", QUERY, &[]).await?;
     let row = row.first().ok_or_else(|| unexpected("no row"))?;
     let control: i32 = get(row, 1)?;
     let current: Option<i32> = get(row, 2)?;
@@ -195,7 +195,7 @@ pub async fn create_slot(client: &Client, name: &str) -> Result<(), EngineError>
         Some(_) => drop_slot(client, name).await?,
         None => {}
     }
-    let doing = format!("make the slot {name}");
+    let doing = format!("create the slot {name}");
     ask(
         client,
         &doing,
@@ -279,7 +279,13 @@ pub async fn waiting_for_sync(client: &Client, pid: i32) -> Result<bool, EngineE
 pub async fn sync_waiters(client: &Client) -> Result<Vec<i32>, EngineError> {
     const QUERY: &str =
         "SELECT pid FROM pg_stat_activity WHERE lower(wait_event) = 'syncrep' ORDER BY pid";
-    let rows = ask(client, "ask who waits for the standby", QUERY, &[]).await?;
+    let rows = ask(
+        client,
+        "query the backends that wait for the standby",
+        QUERY,
+        &[],
+    )
+    .await?;
     rows.iter().map(|row| get(row, 0)).collect()
 }
 

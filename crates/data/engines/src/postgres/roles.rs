@@ -59,7 +59,12 @@ pub async fn bootstrap(server: &RunningPostgres, want: &Bootstrap) -> Result<(),
     make_roles(&first, want).await?;
     create_database(&first, ADMIN_DATABASE, ADMIN_ROLE).await?;
     let shut = format!("REVOKE ALL ON DATABASE {ADMIN_DATABASE} FROM PUBLIC");
-    run(&first, "shut the administrator's database", &shut).await?;
+    run(
+        &first,
+        "revoke access to the administrator's database",
+        &shut,
+    )
+    .await?;
     // Templates hand on what they have, so before the first database is made.
     keep_up(server, want.in_each_database).await?;
     let admin = connect(ADMIN_DATABASE).await?;
@@ -86,10 +91,10 @@ async fn make_roles(client: &Client, want: &Bootstrap) -> Result<(), EngineError
         make_role(client, role, "NOLOGIN").await?;
     }
     make_role(client, REPLICATION_ROLE, "LOGIN REPLICATION").await?;
-    run(client, "make the roles", &grant_predefined(want.version)).await?;
+    run(client, "create the roles", &grant_predefined(want.version)).await?;
     make_role(client, &want.master_user, "LOGIN").await?;
     let sql = master_role(&want.master_user, &want.master_verifier);
-    run(client, "make the master user", &sql).await
+    run(client, "create the master user", &sql).await
 }
 
 /// Gives `rds_superuser` the predefined roles that a version has, and keeps `CREATEROLE` from handing out others.
@@ -149,7 +154,7 @@ pub async fn set_master_password(
 /// # Errors
 /// [`EngineError::Sql`].
 pub async fn create_database(client: &Client, name: &str, owner: &str) -> Result<(), EngineError> {
-    let doing = format!("make the database {name}");
+    let doing = format!("create the database {name}");
     let there = client
         .query("SELECT 1 FROM pg_database WHERE datname = $1", &[&name])
         .await;
@@ -165,7 +170,7 @@ pub async fn create_database(client: &Client, name: &str, owner: &str) -> Result
 }
 
 async fn make_role(client: &Client, name: &str, options: &str) -> Result<(), EngineError> {
-    let doing = format!("make the role {name}");
+    let doing = format!("create the role {name}");
     let there = client
         .query("SELECT 1 FROM pg_roles WHERE rolname = $1", &[&name])
         .await;
@@ -198,7 +203,7 @@ fn check_verifier(verifier: &str) -> Result<(), EngineError> {
     } else {
         Err(EngineError::Parameter {
             parameter: String::from("master password"),
-            why: String::from("it is no SCRAM-SHA-256 verifier"),
+            why: String::from("it is not a SCRAM-SHA-256 verifier"),
         })
     }
 }

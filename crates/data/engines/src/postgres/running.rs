@@ -183,7 +183,7 @@ impl RunningPostgres {
         while configuration_read_at(&admin).await? == before {
             if since.elapsed() > within {
                 return Err(EngineError::Timeout {
-                    doing: String::from("see the server read its configuration"),
+                    doing: String::from("wait for the server to reload its configuration"),
                     waited_ms: millis(within),
                 });
             }

@@ -106,7 +106,7 @@ impl PostgresServer {
         match paths.data_state() {
             DataState::Whole => {}
             DataState::Missing => return Err(unusable("there is no database in it")),
-            DataState::HalfRewound => return Err(unusable("a rewind was cut short")),
+            DataState::HalfRewound => return Err(unusable("a rewind was interrupted")),
         }
         paths.clear(account).await?;
         // On a follower too: it may be promoted, and libraries are loaded at the start only.

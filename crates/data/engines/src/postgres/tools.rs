@@ -175,7 +175,7 @@ impl PostgresTools {
             fs::remove_dir(made)
         });
         let joined = joined.await.unwrap_or_else(|e| Err(e.into()));
-        joined.map_err(EngineError::io("put the copy into one file"))
+        joined.map_err(EngineError::io("pack the copy into one file"))
     }
 
     async fn copy(&self, upstream: &Upstream, options: &[&str]) -> Result<(), EngineError> {
@@ -315,7 +315,7 @@ impl PostgresTools {
         if self.paths.data_state() != DataState::Missing {
             return Err(EngineError::DataUnusable {
                 data: self.paths.data(),
-                why: String::from("there is data in it already, which must be removed first"),
+                why: String::from("it already contains data, which must be removed first"),
             });
         }
         durable::remove_tree(&self.paths.copying()).map_err(EngineError::io(format!(

@@ -109,7 +109,7 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
     for row in databases {
         let (name, is_open): (String, bool) = (row.get(0), row.get(1));
         if let Err(error) = keep_database(server, &admin, &name, is_open, &sql).await {
-            tracing::warn!(database = name, %error, "a database keeps what an earlier version made in it");
+            tracing::warn!(database = name, %error, "objects that an earlier version created in a database could not be updated");
             all = false;
         }
     }
@@ -118,7 +118,7 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
             "COMMENT ON DATABASE {ADMIN_DATABASE} IS {}",
             literal(&version)
         );
-        run(&admin, "note what the server was brought to", &note).await?;
+        run(&admin, "record the server's update level", &note).await?;
     }
     Ok(())
 }
@@ -126,7 +126,7 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
 async fn said_version(admin: &Client) -> Result<Option<String>, EngineError> {
     const QUERY: &str =
         "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = $1";
-    let doing = || EngineError::sql("ask what the server was brought to");
+    let doing = || EngineError::sql("query the server's update level");
     let rows = admin.query(QUERY, &[&ADMIN_DATABASE]).await;
     let rows = rows.map_err(doing())?;
     match rows.first() {

@@ -37,7 +37,7 @@ pub async fn end_writes_before(client: &Client, moment: &str) -> Result<(), Engi
          WHERE backend_type = 'client backend' AND usename <> ALL ($1) AND backend_xid IS NOT NULL
            AND xact_start < $2::text::timestamptz AND lower(wait_event) IS DISTINCT FROM 'syncrep'";
     let own = [ADMIN_ROLE, REPLICATION_ROLE].as_slice();
-    ask(client, "end what clients write", QUERY, &[&own, &moment])
+    ask(client, "end the clients' writes", QUERY, &[&own, &moment])
         .await
         .map(drop)
 }

@@ -204,7 +204,7 @@ impl RedisClient {
         let Way::Plain(client) = &self.way else {
             return Err(EngineError::Unexpected {
                 doing: String::from("SUBSCRIBE"),
-                answer: String::from("only a server's own socket is listened to"),
+                answer: String::from("only a server's own socket can be subscribed to"),
             });
         };
         let listen = async {

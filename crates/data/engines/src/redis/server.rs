@@ -184,7 +184,7 @@ pub(crate) async fn wait_ready(
         let phase = match client.is_ready().await {
             Ok(()) => return Ok(()),
             Err(Unready::Refused(e)) => return Err(EngineError::redis("log in")(e)),
-            Err(Unready::Loading) => String::from("it loads its data"),
+            Err(Unready::Loading) => String::from("it is loading its data"),
             Err(Unready::Silent(e)) => e.to_string(),
         };
         if since.elapsed() > within {

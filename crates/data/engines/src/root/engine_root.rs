@@ -80,7 +80,7 @@ impl EngineRoot {
     fn told<T: Default>(&self, inside: &Path, found: io::Result<T>) -> T {
         found.unwrap_or_else(|error| {
             let root = self.folder.display();
-            tracing::error!(%error, "{} in the root {root} cannot be looked at", inside.display());
+            tracing::error!(%error, "{} in the root {root} cannot be inspected", inside.display());
             T::default()
         })
     }
@@ -191,8 +191,7 @@ impl EngineRoot {
         if !libraries.iter().any(is_musl) {
             return Ok(());
         }
-        let why = "its C library is musl, which has no locales: take an image that is made from Debian, whose name does not \
-                   end in `-alpine`";
+        let why = "its C library is musl, which has no locales: use a Debian-based image, whose name does not end in `-alpine`";
         Err(self.refuse(why.to_owned()))
     }
 

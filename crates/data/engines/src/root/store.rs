@@ -82,7 +82,7 @@ impl EngineStore {
             let entry: Entry = entry.map_err(read(&path))?;
             if entry.format != FORMAT {
                 let why = format!(
-                    "it has form {}, and this program reads {FORMAT}",
+                    "it has format {}, but this program reads format {FORMAT}",
                     entry.format
                 );
                 return Err(read(&path)(io::Error::other(why)));

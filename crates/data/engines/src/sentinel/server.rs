@@ -113,7 +113,7 @@ impl SentinelServer {
         let mut periods = vec!["SENTINEL", "DEBUG"];
         periods.extend(PERIODS);
         if let Err(e) = running.client.ask::<()>(&periods).await {
-            tracing::warn!(error = %e, "a Sentinel keeps its own periods: it learns of replicas more slowly");
+            tracing::warn!(error = %e, "a Sentinel keeps its default intervals: it discovers replicas more slowly");
         }
         Ok(running)
     }

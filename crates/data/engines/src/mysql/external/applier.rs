@@ -199,7 +199,7 @@ impl Applier {
             .is_some_and(|owner| *owner != self.owner)
         {
             // A restore to the second before a mistake must not fetch that mistake again.
-            let why = "This is a copy of the database that followed the source. CALL mysql.rds_start_replication goes on from here";
+            let why = "This is a copy of the database that followed the source. CALL mysql.rds_start_replication to continue from here";
             return Err(Halt::Lasting(0, why.to_owned()));
         }
         if let Some(sql) = &order.in_doubt {

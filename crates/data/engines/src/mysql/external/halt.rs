@@ -44,7 +44,7 @@ impl Halt {
         let Error::Server(error) = error else {
             return Halt::unreachable(error);
         };
-        let why = format!("The source refuses: {}", error.message);
+        let why = format!("The source returned an error: {}", error.message);
         match error.code {
             NOT_IN_THE_LOG => Halt::Lasting(error.code, why),
             _ => Halt::Passing(error.code, why),

@@ -73,7 +73,7 @@ fn by_gtid(flavour: Flavour) -> Vec<(String, String)> {
     }
     let bad = refuse(
         "(IS_UUID(server_uuid) AND start_pos BETWEEN 1 AND end_pos) IS NOT TRUE",
-        "Name the UUID of a server, and its first and last transaction that the dump has",
+        "Name the UUID of a server, and the first and last of its transactions in the dump",
     );
     let purged = "gtids = CONCAT_WS(',', NULLIF(gtids, ''), CONCAT(LOWER(server_uuid), ':', start_pos, '-', end_pos))";
     vec![
@@ -115,7 +115,7 @@ fn set_source(checks: &str, delay: &str, place: &str) -> String {
 
 fn reset() -> String {
     let forget = "state = 'stopped', file = NULL, position = NULL, gtids = NULL, in_doubt = NULL, errno = 0, error = NULL";
-    order(&format!("DELETE FROM {SOURCE};"), forget) + &say("The external source is forgotten.")
+    order(&format!("DELETE FROM {SOURCE};"), forget) + &say("The external source was removed.")
 }
 
 fn start(checks: &str, skips: bool) -> String {
@@ -157,7 +157,7 @@ fn status(flavour: Flavour) -> String {
 fn order(before: &str, changes: &str) -> String {
     let follows = refuse(
         "@@GLOBAL.read_only",
-        "Only a server that takes writes follows an external source",
+        "Only a writable server can follow an external source",
     );
     format!(
         "START TRANSACTION; {follows} {before} UPDATE {PROGRESS} SET turn = turn + 1, {changes}; COMMIT;"

@@ -67,8 +67,8 @@ async fn ask(order: &Order, flavour: Flavour, follower: u32) -> Result<BinlogStr
     }
     if version.contains("MariaDB") != (flavour == Flavour::Mariadb) {
         return Err(Halt::fatal(format!(
-            "The source has version {version}, and MySQL and MariaDB cannot read each other's logs. \
-             Use an instance of the source's engine: `quorate engine add` brings it"
+            "The source has version {version}, and MySQL and MariaDB cannot read each other's logs. Use an instance of \
+             the source's engine: add that engine with `quorate engine add`"
         )));
     }
     source.query_drop(WISHES).await.map_err(Halt::of_source)?;

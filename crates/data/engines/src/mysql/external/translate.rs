@@ -348,11 +348,11 @@ fn begins(sql: &[u8], any: &[&str]) -> bool {
 }
 
 fn whole<T>(read: Option<T>) -> Result<T, Halt> {
-    read.ok_or_else(|| Halt::damaged("an event is cut short"))
+    read.ok_or_else(|| Halt::damaged("an event is truncated"))
 }
 
 fn unsupported(what: &str) -> Halt {
     Halt::fatal(format!(
-        "The source has logged {what}, which cannot be followed"
+        "The source has logged {what}, which cannot be replicated"
     ))
 }

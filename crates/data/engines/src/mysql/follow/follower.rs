@@ -14,7 +14,7 @@ use crate::mysql::standby::standby_user;
 use crate::process::millis;
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-pub(super) const APPLYING: &str = "apply what was received";
+pub(super) const APPLYING: &str = "apply the relay log";
 
 /// The server to follow.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -74,7 +74,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
     let Some((file, position)) = first_unapplied(server).await? else {
         return Ok(true);
     };
-    tracing::info!(file, position, "a follower applies what it had received");
+    tracing::info!(file, position, "a follower applies its relay log");
     let from = format!(
         "CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = {}, RELAY_LOG_POS = {position}",
         literal(&file)?
@@ -91,7 +91,7 @@ async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>,
     let index = server.paths().data().join("relay.index");
     let files = match std::fs::read_to_string(&index) {
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(EngineError::io("read what was received"))?,
+        read => read.map_err(EngineError::io("read the relay log"))?,
     };
     for file in files.lines().filter_map(|line| line.rsplit('/').next()) {
         let mut from = FIRST_EVENT;
@@ -154,7 +154,7 @@ struct SlaveStatus(Vec<Row>);
 impl SlaveStatus {
     /// None where it was never told to follow.
     async fn read(server: &RunningMysql) -> Result<Option<SlaveStatus>, EngineError> {
-        let doing = "ask how the follower stands";
+        let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW SLAVE STATUS").await?;
         Ok((!status.is_empty()).then_some(SlaveStatus(status)))
     }
@@ -179,7 +179,7 @@ struct Positions {
 
 async fn positions(server: &RunningMysql) -> Result<Positions, EngineError> {
     let asked = "SELECT @@GLOBAL.gtid_slave_pos, @@GLOBAL.gtid_binlog_pos";
-    let rows = server.ask("ask how the follower stands", asked).await?;
+    let rows = server.ask("query the follower's status", asked).await?;
     let of = |variable: &str| text(&rows, variable).as_deref().and_then(sequence);
     Ok(Positions {
         logged: of("@@GLOBAL.gtid_binlog_pos"),
@@ -190,7 +190,7 @@ async fn positions(server: &RunningMysql) -> Result<Positions, EngineError> {
 /// How far a follower has applied what it received.
 async fn applied(server: &RunningMysql) -> Result<String, EngineError> {
     let asked = "SELECT @@GLOBAL.gtid_slave_pos";
-    let applied = server.ask("ask how the follower stands", asked).await?;
+    let applied = server.ask("query the follower's status", asked).await?;
     Ok(text(&applied, "@@GLOBAL.gtid_slave_pos").unwrap_or_default())
 }
 

@@ -89,7 +89,7 @@ pub(in crate::mysql) async fn executed_by(
         connection.disconnect().await?;
         Ok(one_line(&set.unwrap_or_default()))
     };
-    let doing = "ask another server what it has";
+    let doing = "query another server's transactions";
     match tokio::time::timeout(ASK_MAX, asking).await {
         Ok(set) => set.map_err(EngineError::mysql(doing)),
         Err(_) => Err(EngineError::Timeout {
@@ -111,7 +111,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         return Ok(true);
     }
     if status.get("Replica_SQL_Running") != "Yes" {
-        tracing::info!("a follower applies what it had received");
+        tracing::info!("a follower applies its relay log");
         server.run(APPLYING, "START REPLICA SQL_THREAD").await?;
     }
     Ok(false)
@@ -171,7 +171,7 @@ struct ReplicaStatus(Vec<Row>);
 impl ReplicaStatus {
     /// None where it was never told to follow.
     async fn read(server: &RunningMysql) -> Result<Option<ReplicaStatus>, EngineError> {
-        let doing = "ask how the follower stands";
+        let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW REPLICA STATUS").await?;
         Ok((!status.is_empty()).then_some(ReplicaStatus(status)))
     }
@@ -188,7 +188,7 @@ impl ReplicaStatus {
     async fn has_applied(&self, server: &RunningMysql) -> Result<bool, EngineError> {
         let received = literal(&one_line(&self.get("Retrieved_Gtid_Set")))?;
         let ask = format!("SELECT GTID_SUBSET({received}, @@GLOBAL.gtid_executed) AS has");
-        let rows = server.ask("ask how the follower stands", &ask).await?;
+        let rows = server.ask("query the follower's status", &ask).await?;
         Ok(text(&rows, "has").as_deref() == Some("1"))
     }
 }

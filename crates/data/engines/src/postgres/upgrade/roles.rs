@@ -37,7 +37,7 @@ pub async fn renew_roles(
     let forget = format!("COMMENT ON DATABASE {ADMIN_DATABASE} IS NULL");
     run(&admin, "have the databases looked after", &forget).await?;
     if locales::are_used(&server.paths().data()) {
-        run(&admin, "note the order of text", REFRESH_COLLATIONS).await?;
+        run(&admin, "record the collation versions", REFRESH_COLLATIONS).await?;
     }
     if version.major < 16 {
         return Ok(());
