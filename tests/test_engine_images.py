@@ -105,7 +105,7 @@ def changed(image, path):
         (lambda layers, path: changed(images.Image(layers), path), "cut short or changed"),
         (lambda layers, path: images.Image(layers, processor="mips").save(path), "is for mips"),
         (lambda _, path: images.Image([layer(etc__motd=b"")]).save(path), "no engine in this image"),
-        (lambda _, path: images.Image([layer(a="->b", b="->a", a__new=b"")]).save(path), "is no folder"),
+        (lambda _, path: images.Image([layer(a="->b", b="->a", a__new=b"")]).save(path), "is not a folder"),
         (lambda _, path: images.Image([layer(**{"..__..__new": b""})]).save(path), "leads out of the image"),
     ],
     ids=["no archive", "cut short", "changed", "another processor", "no engine", "links in a circle", "path out"],

@@ -209,7 +209,9 @@ impl Archive {
         }
         Err(ArchiveError::Unreachable {
             doing: self.doing("describing", name),
-            detail: format!("{CLAIMS_MAX} claims of the name met another one"),
+            detail: format!(
+                "all {CLAIMS_MAX} attempts to claim the name conflicted with another writer"
+            ),
         })
     }
 
@@ -226,7 +228,7 @@ impl Archive {
     /// Refuses to write after a device has failed.
     pub(crate) fn check_writable(&self, what: &str, name: &ObjectName) -> Result<(), ArchiveError> {
         if self.inner.is_poisoned.load(Ordering::SeqCst) {
-            let why = "the disk failed under an earlier write; check it, then start again";
+            let why = "an earlier write failed with a disk error; check the disk, then restart";
             return Err(ArchiveError::io(self.doing(what, name))(
                 std::io::Error::other(why),
             ));

@@ -36,7 +36,7 @@ impl TryFrom<Places> for ArchiveConfig {
         match (places.folder, places.s3) {
             (Some(folder), None) => Ok(ArchiveConfig::Folder(folder)),
             (None, Some(s3)) => Ok(ArchiveConfig::S3(s3)),
-            _ => Err("the archive has one place: either `folder` or `s3`"),
+            _ => Err("the archive needs exactly one location: set either `folder` or `s3`"),
         }
     }
 }
@@ -90,13 +90,13 @@ impl S3Config {
     fn decide_refusal(&self) -> Option<String> {
         if !is_bucket(&self.bucket) {
             return Some(format!(
-                "`{}` is no bucket: 3 to 63 lower-case letters, digits, `-` and `.`",
+                "`{}` is not a valid bucket name: use 3 to 63 lower-case letters, digits, `-` and `.`",
                 self.bucket
             ));
         }
         let is_plain = |b: u8| b.is_ascii_alphanumeric() || b == b'-';
         if self.region.is_empty() || !self.region.bytes().all(is_plain) {
-            return Some(format!("`{}` is no region", self.region));
+            return Some(format!("`{}` is not a valid region name", self.region));
         }
         let prefix = self.prefix.as_ref().map_or("", ObjectName::as_str);
         if prefix.len() > PREFIX_BYTES_MAX {
@@ -119,7 +119,7 @@ fn decide_path_refusal(what: &str, path: &Path) -> Option<String> {
 /// Says nothing of the URL itself once it holds a password.
 fn decide_endpoint_refusal(endpoint: &str, allow_http: bool) -> Option<String> {
     let Ok(url) = endpoint.parse::<Url>() else {
-        return Some(String::from("endpoint: no URL"));
+        return Some(String::from("endpoint: not a valid URL"));
     };
     if !url.username().is_empty() || url.password().is_some() {
         return Some(String::from(
@@ -127,13 +127,15 @@ fn decide_endpoint_refusal(endpoint: &str, allow_http: bool) -> Option<String> {
         ));
     }
     if url.query().is_some() || url.fragment().is_some() || url.host_str().is_none() {
-        return Some(format!("endpoint: `{endpoint}` is no address of a server"));
+        return Some(format!(
+            "endpoint: `{endpoint}` is not a valid server address"
+        ));
     }
     match url.scheme() {
         "https" => None,
         "http" if allow_http => None,
         "http" => Some(format!(
-            "endpoint: `{endpoint}` is not encrypted; set allow_http = true if that is meant"
+            "endpoint: `{endpoint}` is not encrypted; set allow_http = true to allow that"
         )),
         _ => Some(format!("endpoint: `{endpoint}` is neither https nor http")),
     }

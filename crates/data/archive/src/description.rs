@@ -44,7 +44,7 @@ impl DataId {
     pub(crate) fn random() -> Result<DataId, ArchiveError> {
         let mut bytes = [0; 16];
         OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
-            ArchiveError::io("drawing an object's id")(std::io::Error::other(error))
+            ArchiveError::io("generating an object id")(std::io::Error::other(error))
         })?;
         Ok(DataId(hex::encode(bytes)))
     }

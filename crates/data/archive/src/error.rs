@@ -63,7 +63,7 @@ pub enum ArchiveError {
         detail: String,
     },
     /// A text that is no object's name.
-    #[error("`{name}` cannot name an object: {why}")]
+    #[error("`{name}` is not a valid object name: {why}")]
     BadName {
         /// The text.
         name: String,
@@ -77,7 +77,7 @@ pub enum ArchiveError {
         why: String,
     },
     /// An object, or a list of objects, beyond the archive's bounds.
-    #[error("{what} is beyond the archive's bound of {max}")]
+    #[error("{what} exceeds the archive's limit of {max}")]
     TooLarge {
         /// What is too large.
         what: String,

@@ -75,7 +75,7 @@ fn decide_refusal(text: &str) -> Option<&'static str> {
         } else if segment.bytes().any(bad) {
             Some("it may hold letters, digits, `.`, `-`, `_` and `/` only")
         } else if segment.ends_with(".meta") || segment.ends_with(".data") {
-            Some("a segment ends in `.meta` or `.data`, which are the archive's own")
+            Some("a segment ends in `.meta` or `.data`, which the archive reserves")
         } else {
             None
         }

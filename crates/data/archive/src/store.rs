@@ -109,7 +109,7 @@ impl Archive {
     /// Gives an upload up. A failure leaves parts that the bucket's own rules clear away: it is logged.
     pub(crate) async fn abort(&self, name: &ObjectName, upload: WriteMultipart) {
         if let Err(error) = upload.abort().await {
-            tracing::warn!(%name, %error, "parts of an upload that was given up are left in the archive");
+            tracing::warn!(%name, %error, "parts of an aborted upload are left in the archive");
         }
     }
 }

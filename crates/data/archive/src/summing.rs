@@ -16,10 +16,13 @@ pub(crate) struct Summing {
 impl Summing {
     pub(crate) async fn add(&mut self, part: &Bytes) -> Result<(), ArchiveError> {
         let (mut sum, bytes) = (std::mem::take(&mut self.sum), part.clone());
-        self.sum = blocking(String::from("summing a part of an object"), move || {
-            sum.update(&bytes);
-            Ok(sum)
-        })
+        self.sum = blocking(
+            String::from("computing the checksum of a part of an object"),
+            move || {
+                sum.update(&bytes);
+                Ok(sum)
+            },
+        )
         .await?;
         self.size_bytes += part.len() as u64;
         Ok(())

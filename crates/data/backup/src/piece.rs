@@ -131,7 +131,7 @@ impl PieceReader {
         from.read_exact(&mut magic).map_err(damaged)?;
         if magic != MAGIC {
             return Err(PieceError::Damaged(String::from(
-                "it is of an unknown version",
+                "it has an unknown version",
             )));
         }
         from.read_exact(&mut length).map_err(damaged)?;
@@ -159,7 +159,7 @@ impl PieceReader {
                 .all(|part| matches!(part, Component::Normal(_)));
             if !is_plain || slice.file.is_empty() {
                 return Err(PieceError::Damaged(format!(
-                    "`{}` is no name of a file",
+                    "`{}` is not a valid file name",
                     slice.file
                 )));
             }

@@ -34,7 +34,7 @@ impl Trouble {
     /// An answer that does not fit its question.
     #[must_use]
     pub fn unexpected() -> Trouble {
-        Trouble::Unknown(String::from("another question was answered"))
+        Trouble::Unknown(String::from("the answer does not match the request"))
     }
 }
 

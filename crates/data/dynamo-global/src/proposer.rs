@@ -53,9 +53,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
         let partition = self.leader.partition();
         let plan = partition.sharing().plan;
         if !plan.is_strong || plan.stance != Stance::Open {
-            return Err(Trouble::unavailable(
-                "the global table is being taken apart",
-            ));
+            return Err(Trouble::unavailable("the global table is being dismantled"));
         }
         let round = partition
             .register(self.key)?

@@ -72,7 +72,7 @@ pub async fn answer(leader: &impl Leader, from: MemberId, ask: Ask) -> Result<Re
     leader.confirm().await?;
     if !partition.sharing().peers.contains_key(&from) {
         return Err(Trouble::unavailable(
-            "the other region does not count this one as a replica",
+            "the other region does not list this region as a replica",
         ));
     }
     match ask {

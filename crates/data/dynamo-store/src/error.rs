@@ -26,13 +26,13 @@ pub enum StoreError {
     #[error("the range overlaps that of another partition of the table")]
     Overlap,
     /// There is another partition with this id.
-    #[error("the partition is there already")]
+    #[error("the partition already exists")]
     Exists,
     /// The caller's latch does not cover a key that it writes.
     #[error("a key is written without its latch")]
     NotLatched,
     /// A version from another region came to a partition that knows of none.
-    #[error("the partition is not one of a global table")]
+    #[error("the partition does not belong to a global table")]
     NotShared,
 }
 
@@ -78,7 +78,7 @@ pub enum WriteError {
     #[error("the key belongs to another partition")]
     WrongPartition,
     /// Writes of the item are on their way that this one cannot follow on: wait until they have arrived.
-    #[error("writes of the item are on their way")]
+    #[error("writes to the item are in progress")]
     OnTheirWay,
     /// The item collection would pass its limit.
     #[error("the item collection is full")]

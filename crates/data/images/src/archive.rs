@@ -54,7 +54,7 @@ pub fn open_archive(path: &Path) -> Result<Image, ImageError> {
         _ => {
             let names: Vec<&str> = images.iter().map(|image| image.name.as_str()).collect();
             let names = names.join(", ");
-            Err(contents.refuse(&format!("there are several ({names}): save one alone")))
+            Err(contents.refuse(&format!("there are several ({names}): save only one")))
         }
     }
 }
@@ -69,7 +69,7 @@ impl Contents<'_> {
         };
         let no_archive = |e: std::io::Error| ImageError::Archive {
             path: path.to_path_buf(),
-            why: format!("it is no whole tar file ({e})"),
+            why: format!("it is not a complete tar file ({e})"),
         };
         let mut archive = Archive::new(file);
         for entry in archive.entries_with_seek().map_err(no_archive)? {

@@ -17,7 +17,7 @@ pub(crate) fn hex_of(digest: &str) -> Result<&str, ImageError> {
         return Ok(hex);
     }
     Err(ImageError::Damaged(format!(
-        "`{digest}` is no digest of the kind sha256"
+        "`{digest}` is not a sha256 digest"
     )))
 }
 

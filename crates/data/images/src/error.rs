@@ -15,7 +15,7 @@ pub enum ImageError {
         cause: io::Error,
     },
     /// The name is none that a registry could know.
-    #[error("`{name}` is no image: name one as in `postgres:17.4` ({why})")]
+    #[error("`{name}` is not a valid image name ({why}): use a name such as `postgres:17.4`")]
     Name {
         /// What was asked for.
         name: String,

@@ -76,7 +76,7 @@ impl Tree {
                 Path::new(hidden).components().next(),
                 Some(Component::Normal(_))
             ) {
-                let why = "it takes away what is no entry";
+                let why = "its whiteout does not name a valid entry";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }
             let hidden = path.with_file_name(hidden);
@@ -144,7 +144,7 @@ impl Tree {
                     rest.extend(steps(&target));
                     continue;
                 }
-                Some(_) => return Err(damaged(format!("{} is no folder", next.display()))),
+                Some(_) => return Err(damaged(format!("{} is not a folder", next.display()))),
             }
             at = next;
         }

@@ -103,11 +103,11 @@ fn reach(state: &State) -> Result<(), FsError> {
             parent = above.ok_or(FsError::NotFolder)?.parent;
             depth += 1;
             if depth > DEPTH_MAX {
-                return wrong(format!("folder {ino} lies in a circle"));
+                return wrong(format!("folder {ino} is part of a cycle"));
             }
         }
         if at != ROOT && state.inode(at)?.links > 0 {
-            return wrong(format!("folder {ino} is out of reach"));
+            return wrong(format!("folder {ino} is unreachable"));
         }
     }
     Ok(())

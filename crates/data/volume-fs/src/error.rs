@@ -24,7 +24,7 @@ pub enum FsError {
     #[error("the name is too long")]
     NameTooLong,
     /// EINVAL.
-    #[error("the arguments make no sense")]
+    #[error("the arguments are invalid")]
     Invalid,
     /// EPERM.
     #[error("not permitted")]
@@ -33,19 +33,19 @@ pub enum FsError {
     #[error("the file would be too large")]
     TooLarge,
     /// ENXIO: no data or hole from there on.
-    #[error("nothing from there on")]
+    #[error("there is no data or hole after this offset")]
     NothingBehind,
     /// ENOSPC.
-    #[error("no room is left")]
+    #[error("no space is left")]
     NoSpace,
     /// EROFS.
-    #[error("the file system is for reading only")]
+    #[error("the file system is read-only")]
     ReadOnly,
     /// EIO: the pages cannot be had or written any more.
     #[error(transparent)]
     Pages(PagesError),
     /// EIO: what the pages hold is no file system, or a damaged one.
-    #[error("the volume holds no sound file system: {0}")]
+    #[error("the volume holds no valid file system: {0}")]
     Corrupt(String),
 }
 

@@ -60,7 +60,7 @@ pub(crate) fn read(page: &[u8]) -> Result<Option<Vec<Run>>, FsError> {
     }
     let corrupt = |why: &str| Err(FsError::Corrupt(why.to_owned()));
     if &page[..8] != MAGIC {
-        return corrupt("page 0 is no superblock");
+        return corrupt("page 0 is not a superblock");
     }
     let number = |at: usize| {
         let bytes = page[at..at + 8].try_into().expect("eight bytes were taken");

@@ -216,7 +216,7 @@ pub enum SegmentError {
     #[error("the segment is not here")]
     Elsewhere,
     /// The segment has not everything that is to be read.
-    #[error("the segment reaches {0} only")]
+    #[error("the segment is complete only up to {0}")]
     Behind(Lsn),
     /// Versions that old are not kept.
     #[error("versions that old are not kept")]

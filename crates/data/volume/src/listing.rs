@@ -25,7 +25,7 @@ impl Reading {
         point: ReadPoint,
     ) -> Result<ListedPages, PagesError> {
         let begun = Instant::now();
-        let mut why = String::from("no segment says which pages there are");
+        let mut why = String::from("no segment answers with the list of pages");
         while begun.elapsed() < GIVE_UP_AFTER {
             for (segment, place) in self.in_order(group, &|_| true) {
                 let copy = segment.copy;

@@ -89,10 +89,10 @@ pub enum PagesError {
     #[error("page {0} lies beyond the end of the volume")]
     BeyondEnd(PageId),
     /// No room, here or at the segments.
-    #[error("no room is left: {0}")]
+    #[error("no space is left: {0}")]
     NoSpace(String),
     /// This view of the volume is for reading.
-    #[error("this view of the volume is for reading only")]
+    #[error("this view of the volume is read-only")]
     ReadOnly,
     /// Too few segments answer, or a disk failed.
     #[error("the volume does not answer: {0}")]

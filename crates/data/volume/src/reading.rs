@@ -108,7 +108,7 @@ impl Reading {
             }
             if page.len() > size {
                 return Err(PagesError::Unavailable(String::from(
-                    "a segment gave a page of another size",
+                    "a segment returned a page of the wrong size",
                 )));
             }
             let mut bytes = BytesMut::from(&page[..]);
@@ -199,7 +199,7 @@ impl Reading {
             let call = caller.call(&place.node, place.address, READ, &question, CALL_TIMEOUT);
             let answer: Result<Vec<Bytes>, String> = match call.await {
                 Ok(PagesRead::Ok(read)) if read.len() == question.pages.len() => Ok(read),
-                Ok(PagesRead::Ok(_)) => Err(String::from("a segment gave other pages")),
+                Ok(PagesRead::Ok(_)) => Err(String::from("a segment returned the wrong pages")),
                 Ok(PagesRead::Err(e)) => Err(format!("segment {}: {e}", question.segment)),
                 Err(e) => Err(e.to_string()),
             };

@@ -70,7 +70,7 @@ impl View {
             tokio::time::sleep(TRY_AGAIN).await;
         }
         let (at, tails) = found.ok_or_else(|| {
-            let why = "some protection group's segments do not say what is complete";
+            let why = "the segments of a protection group do not report their complete LSN";
             PagesError::Unavailable(String::from(why))
         })?;
         Ok(View::start(finder, own, at, tails))
@@ -104,7 +104,7 @@ impl View {
                 return Ok(View::start(finder, own, at, tails));
             }
             if Instant::now() > deadline {
-                let why = "segments do not know all that was acknowledged to be complete";
+                let why = "the segments' complete LSN is behind the acknowledged log";
                 return Err(PagesError::Unavailable(String::from(why)));
             }
             tokio::time::sleep(TRY_AGAIN).await;
@@ -132,7 +132,7 @@ impl View {
                 return Ok(View::start(finder, own, found.vdl, found.tails));
             }
             if Instant::now() > deadline {
-                let why = "some protection group has no three segments that answer";
+                let why = "fewer than three segments of a protection group answer";
                 return Err(PagesError::Unavailable(String::from(why)));
             }
             tokio::time::sleep(TRY_AGAIN).await;

@@ -159,7 +159,7 @@ impl Values {
                 let number = word.replace('_', "").replace(['d', 'D'], "e").parse();
                 number
                     .map(AttributeValue::N)
-                    .map_err(|_| Fault::Item("A value is of no type that DynamoDB has"))
+                    .map_err(|_| Fault::Item("A value has a type that DynamoDB does not support"))
             }
         }
     }
@@ -249,7 +249,7 @@ impl Values {
                     bytes.extend(escaped.encode_utf8(&mut [0; 4]).bytes());
                 }
                 Some(byte) if byte != b'\n' || quote == "'''" => bytes.push(byte),
-                _ => return Err(Fault::Item("A string has no end")),
+                _ => return Err(Fault::Item("A string is not terminated")),
             }
         }
         String::from_utf8(bytes).map_err(|_| Fault::Item("A string is not UTF-8"))

@@ -20,7 +20,7 @@ pub enum WhyNot {
     NoDevice,
     /// The device may not be opened.
     #[error(
-        "/dev/fuse may not be opened ({0}): start a container with `--device /dev/fuse --cap-add SYS_ADMIN`"
+        "/dev/fuse cannot be opened ({0}): start a container with `--device /dev/fuse --cap-add SYS_ADMIN`"
     )]
     DeviceForbidden(String),
     /// Root, but not allowed to mount.
@@ -29,7 +29,7 @@ pub enum WhyNot {
     )]
     MayNotMount,
     /// Not root, and the program that mounts for others is missing.
-    #[error("not root, and `fusermount3` is missing: install the package `fuse3`")]
+    #[error("this process is not root, and `fusermount3` is missing: install the package `fuse3`")]
     NoFusermount,
 }
 

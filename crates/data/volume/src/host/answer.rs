@@ -178,7 +178,7 @@ impl SegmentHost {
         page: PageId,
         version: Lsn,
     ) -> Result<(), SegmentError> {
-        tracing::warn!(segment = %cell.id, %page, %version, "a page is damaged and is taken from a peer");
+        tracing::warn!(segment = %cell.id, %page, %version, "a page is damaged and is fetched from a peer");
         for (segment, place) in self.peers(&cell.id) {
             let question = ReadFrom {
                 segment,

@@ -118,7 +118,7 @@ impl SegmentHost {
         } else {
             let mut lost = self.lost.lock().expect("no holder panics");
             if lost.insert(segment.clone()) {
-                tracing::error!(%segment, "a segment was made here and is not here any more");
+                tracing::error!(%segment, "a segment that was created on this node is missing");
             }
         }
         Ok(())

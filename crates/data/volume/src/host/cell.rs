@@ -69,7 +69,7 @@ impl Cell {
             .is_some_and(|damage| damage.state_lost || damage.discards_lost);
         let trouble = match &state {
             _ if lost => Some(String::from(
-                "its log is damaged where it had promised something: it takes part in nothing until it is replaced",
+                "its log is damaged in a part that it had acknowledged: it is not used until it is replaced",
             )),
             Some(Err(e)) => Some(format!("its state cannot be read: {e}")),
             _ => None,
@@ -148,7 +148,7 @@ impl Cell {
             }
             Err(e) => {
                 // The core has counted what the store did not take: it may never say so.
-                state.trouble = Some(format!("its log took nothing more: {e}"));
+                state.trouble = Some(format!("its log accepts no more writes: {e}"));
                 Err(disk(&e))
             }
         }
@@ -167,7 +167,7 @@ impl CellState {
     /// The core, for a recovery that counts it.
     pub(super) fn undamaged(&mut self) -> Result<&mut Segment, SegmentError> {
         if self.damaged {
-            let why = "records that it had confirmed are lost: it counts again once a writer has filled it";
+            let why = "records that it had confirmed are lost: it counts again after a writer has refilled it";
             return Err(SegmentError::Disk(String::from(why)));
         }
         self.sound()

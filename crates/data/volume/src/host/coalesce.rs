@@ -75,13 +75,13 @@ impl SegmentHost {
                 ..Stored::default()
             };
             if let Err(e) = cell.hand_over(&mut state, &self.store, &stored, &[]) {
-                return tracing::error!(segment = %cell.id, error = %e, "records could not become pages");
+                return tracing::error!(segment = %cell.id, error = %e, "records could not be coalesced into pages");
             }
             let points = self.holds.points(&cell.id.volume);
             (up_to, points, state.handed)
         };
         if let Err(e) = self.store.synced(handed).await {
-            return tracing::error!(segment = %cell.id, error = %e, "records could not become pages");
+            return tracing::error!(segment = %cell.id, error = %e, "records could not be coalesced into pages");
         }
         let (store, segment) = (self.store.clone(), cell.id.clone());
         let keep = Keep {
@@ -93,11 +93,11 @@ impl SegmentHost {
             Ok(base) => cell.lock().core.rebase(base),
             Err(StoreError::BadPage { page, version, .. }) => {
                 if let Err(e) = self.mend(cell, page, version).await {
-                    tracing::error!(segment = %cell.id, error = %e, "a page cannot be mended");
+                    tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                 }
             }
             Err(e) => {
-                tracing::error!(segment = %cell.id, error = %e, "records could not become pages")
+                tracing::error!(segment = %cell.id, error = %e, "records could not be coalesced into pages")
             }
         }
     }
@@ -115,11 +115,11 @@ impl SegmentHost {
                 Ok(None) => {}
                 Err(StoreError::BadPage { page, version, .. }) => {
                     if let Err(e) = self.mend(&cell, page, version).await {
-                        tracing::error!(segment = %cell.id, error = %e, "a page cannot be mended");
+                        tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                     }
                 }
                 Err(e) => {
-                    tracing::error!(segment = %cell.id, error = %e, "shared pages cannot be taken back");
+                    tracing::error!(segment = %cell.id, error = %e, "shared pages cannot be reclaimed");
                 }
             }
         }
@@ -138,13 +138,13 @@ impl SegmentHost {
             Ok((bad, next)) => {
                 for (page, version) in bad {
                     if let Err(e) = self.mend(cell, page, version).await {
-                        tracing::error!(segment = %cell.id, error = %e, "a page cannot be mended");
+                        tracing::error!(segment = %cell.id, error = %e, "a page cannot be repaired");
                     }
                 }
                 Some(next.map_or((index + 1, PageId(0)), |next| (index, next)))
             }
             Err(e) => {
-                tracing::error!(segment = %cell.id, error = %e, "pages cannot be looked over");
+                tracing::error!(segment = %cell.id, error = %e, "pages cannot be checked");
                 Some((index + 1, PageId(0)))
             }
         }

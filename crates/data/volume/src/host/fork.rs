@@ -151,7 +151,7 @@ impl SegmentHost {
                 let why = "what is left of it is being filled from a peer";
                 return Err(SegmentError::Disk(String::from(why)));
             }
-            state.trouble = Some(String::from("it is made anew"));
+            state.trouble = Some(String::from("it is being rebuilt"));
         }
         let mut entries = Vec::new();
         {

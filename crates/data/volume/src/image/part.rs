@@ -32,7 +32,7 @@ pub enum PartError {
     #[error("a file of pages is damaged: {0}")]
     Damaged(&'static str),
     /// A later version wrote it.
-    #[error("a file of pages has version {0}, which is not known")]
+    #[error("a file of pages has the unknown version {0}")]
     Version(u32),
 }
 
@@ -136,7 +136,7 @@ impl<R: Read> PartReader<R> {
             last: None,
         };
         if part.take::<8>()? != *MAGIC {
-            return Err(PartError::Damaged("it does not begin as one"));
+            return Err(PartError::Damaged("its header is invalid"));
         }
         let version = u32::from_le_bytes(part.take()?);
         if version != VERSION {
@@ -197,10 +197,10 @@ impl<R: Read> PartReader<R> {
         let pages = u64::from_le_bytes(self.take()?);
         let sum = self.sum.digest();
         if length != 0 || pages != self.pages || u64::from_le_bytes(self.take()?) != sum {
-            return Err(PartError::Damaged("its checksum does not fit"));
+            return Err(PartError::Damaged("its checksum does not match"));
         }
         if self.from.read(&mut [0])? != 0 {
-            return Err(PartError::Damaged("something follows its end"));
+            return Err(PartError::Damaged("it has data after its end"));
         }
         Ok(())
     }

@@ -52,7 +52,7 @@ pub struct Writer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoLsn {
     /// Too many records wait to become durable.
-    #[error("{LSN_ALLOCATION_LIMIT} records wait to become durable")]
+    #[error("{LSN_ALLOCATION_LIMIT} records are waiting to become durable")]
     TooFarAhead,
     /// The group has no segments.
     #[error("protection group {0} has no segments")]

@@ -39,7 +39,7 @@ pub enum RedoError {
     #[error("a file of the log is damaged: {0}")]
     Damaged(&'static str),
     /// A later version wrote it.
-    #[error("a file of the log has version {0}, which is not known")]
+    #[error("a file of the log has the unknown version {0}")]
     Version(u32),
 }
 
@@ -205,7 +205,7 @@ impl<R: Read> RedoReader<R> {
             ended: false,
         };
         if file.take::<8>()? != *MAGIC {
-            return Err(RedoError::Damaged("it does not begin as one"));
+            return Err(RedoError::Damaged("its header is invalid"));
         }
         let version = u32::from_le_bytes(file.take()?);
         if version != VERSION {
@@ -232,7 +232,7 @@ impl<R: Read> RedoReader<R> {
     fn take_many(&mut self, max: u32) -> Result<Vec<u8>, RedoError> {
         let length = u32::from_le_bytes(self.take()?);
         if length > max {
-            return Err(RedoError::Damaged("something in it is too long"));
+            return Err(RedoError::Damaged("a field is too long"));
         }
         let mut bytes = vec![0; length as usize];
         self.fill(&mut bytes)?;
@@ -272,7 +272,7 @@ impl<R: Read> RedoReader<R> {
                 let record = get_record(Bytes::from(bytes));
                 let record = record.ok_or(RedoError::Damaged("a record cannot be read"))?;
                 if record.header.lsn <= self.last {
-                    return Err(RedoError::Damaged("its records do not rise"));
+                    return Err(RedoError::Damaged("its records are not in ascending order"));
                 }
                 self.last = record.header.lsn;
                 self.records += 1;
@@ -289,7 +289,7 @@ impl<R: Read> RedoReader<R> {
                 Ok(Some(RedoEntry::Moment(moment)))
             }
             END => self.end().map(|()| None),
-            _ => Err(RedoError::Damaged("something in it is not known")),
+            _ => Err(RedoError::Damaged("it has an unknown entry")),
         }
     }
 
@@ -298,15 +298,15 @@ impl<R: Read> RedoReader<R> {
         let end = Lsn(u64::from_le_bytes(self.take()?));
         let sum = self.sum.digest();
         if u64::from_le_bytes(self.take()?) != sum {
-            return Err(RedoError::Damaged("its sum does not fit"));
+            return Err(RedoError::Damaged("its checksum does not match"));
         }
         let told = self.moment.map(|moment| moment.lsn);
         if records != self.records || end != self.last || told != Some(end) {
-            return Err(RedoError::Damaged("it has not what its end says"));
+            return Err(RedoError::Damaged("its content does not match its trailer"));
         }
         let mut more = [0; 1];
         if self.from.read(&mut more)? != 0 {
-            return Err(RedoError::Damaged("something follows its end"));
+            return Err(RedoError::Damaged("it has data after its end"));
         }
         self.ended = true;
         Ok(())

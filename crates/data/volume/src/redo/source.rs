@@ -96,7 +96,7 @@ impl RedoSource {
         }
         let missing = self.finder.layout.groups.keys();
         if let Some(group) = missing.into_iter().find(|group| !known.contains_key(group)) {
-            let why = format!("no segment of protection group {group} that has everything answers");
+            let why = format!("no complete segment of protection group {group} answers");
             return Err(ReadError::Unavailable(why));
         }
         let vdl = known.values().copied().min().unwrap_or_default();
@@ -248,7 +248,7 @@ impl RedoReading<'_> {
         self.walk.forget();
         self.asked.clear();
         if self.turn > most.unwrap_or_default() {
-            let why = format!("no segment has what follows LSN {}", self.walk.at());
+            let why = format!("no segment has the log after LSN {}", self.walk.at());
             return Err(ReadError::Unavailable(why));
         }
         Ok(())

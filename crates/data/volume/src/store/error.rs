@@ -29,7 +29,7 @@ pub enum StoreError {
     #[error("segment {0} is not on this node")]
     UnknownSegment(SegmentId),
     /// The segment is there already.
-    #[error("segment {0} is on this node already")]
+    #[error("segment {0} is already on this node")]
     SegmentExists(SegmentId),
     /// The entry contradicts what the store holds; nothing of its call was appended.
     #[error("entry refused: {0}")]
@@ -38,7 +38,7 @@ pub enum StoreError {
     #[error("the log's disk is behind")]
     Overloaded,
     /// Versions below `oldest` are no longer kept.
-    #[error("nothing is kept of LSN {at}; reads begin at {oldest}")]
+    #[error("LSN {at} is no longer kept; the oldest readable LSN is {oldest}")]
     TooOld {
         /// What was asked for.
         at: Lsn,

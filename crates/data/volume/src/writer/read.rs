@@ -75,7 +75,7 @@ impl Volume {
         let read = wanted.iter().zip(read);
         let newest = read.map(|(page, bytes)| {
             if !inner.cache.fetched(*page, bytes.clone(), at) {
-                tracing::trace!(%page, "a page was read while newer ones were let go");
+                tracing::trace!(%page, "newer pages were evicted while a page was read");
             }
             inner.cache.get(*page).unwrap_or(bytes)
         });

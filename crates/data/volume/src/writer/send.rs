@@ -178,7 +178,7 @@ impl Task {
             Ok(answers) if answers.len() == self.copies.len() => answers,
             Ok(_) => return false,
             Err(e) => {
-                tracing::debug!(group = %self.group, error = %e, "records were not taken");
+                tracing::debug!(group = %self.group, error = %e, "records were not accepted");
                 return false;
             }
         };
@@ -194,7 +194,7 @@ impl Task {
                     self.have_adopted(*copy).await;
                 }
                 Err(e) => {
-                    tracing::debug!(group = %self.group, copy, error = %e, "records were not taken");
+                    tracing::debug!(group = %self.group, copy, error = %e, "records were not accepted");
                     sound = false;
                 }
             }

@@ -246,7 +246,7 @@ impl Volume {
                 self.want_groups(group.0.saturating_add(1));
                 if begun.elapsed() > GROW_TIMEOUT {
                     return Err(PagesError::NoSpace(format!(
-                        "protection group {group} was not made in time"
+                        "protection group {group} was not created in time"
                     )));
                 }
             }
