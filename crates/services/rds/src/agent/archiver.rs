@@ -56,7 +56,7 @@ enum ArchiverError {
     Catalog(#[from] CatalogError),
     #[error(transparent)]
     Piece(#[from] PieceError),
-    #[error("another engine leads")]
+    #[error("another engine is the primary")]
     Overruled,
     #[error("the attempt ended: {0}")]
     Ended(#[from] tokio::task::JoinError),

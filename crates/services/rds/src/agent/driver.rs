@@ -29,7 +29,7 @@ pub enum StepError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     /// What is asked for cannot be worked out.
-    #[error("the configuration cannot be worked out: {0}")]
+    #[error("the configuration cannot be computed: {0}")]
     Configuration(String),
     /// No engine on this host can run the data; with the remedy.
     #[error("{0}")]
@@ -105,7 +105,7 @@ impl Driven for Member {
     }
 
     async fn failed(&mut self, error: StepError) {
-        tracing::warn!(resource = %self.resource_id, %error, "a step failed and is tried again");
+        tracing::warn!(resource = %self.resource_id, %error, "a step failed and will be retried");
         self.storage_full |= matches!(error, StepError::Engine(EngineError::NoSpace { .. }));
         tell_trouble(self, &error);
         self.note_failure(&error).await;

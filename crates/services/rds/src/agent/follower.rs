@@ -58,7 +58,7 @@ impl Member {
             return Ok(Progress::Done);
         }
         if lag.is_some_and(|lag| lag.paused) && self.is_outgrown(look, &server).await? {
-            tracing::info!(instance = %look.id(), "the primary was given more than its follower has: it starts again");
+            tracing::info!(instance = %look.id(), "the primary has higher limits than its follower: the follower restarts");
             self.restart(None).await?;
             return Ok(Progress::Done);
         }
@@ -243,7 +243,7 @@ impl Member {
         });
         match (step, upstream) {
             (StreamStep::Copy, Some(upstream)) if !self.tries.rests() => {
-                tracing::warn!(instance = %look.id(), "no stream: a fresh copy is tried beside the present one");
+                tracing::warn!(instance = %look.id(), "the follower receives no stream: a fresh copy is made beside the current one");
                 let version = &look.instance().settings.engine_version;
                 if let Err(e) = self.begin_fresh(look, upstream, version) {
                     self.note_no_copy(look, &e);

@@ -157,7 +157,7 @@ impl AgentHost {
             }
             match describe(install).await {
                 Ok(parameters) => txn = txn.put(&id, &parameters),
-                Err(e) => tracing::warn!(error = %e, "an engine does not tell its parameters"),
+                Err(e) => tracing::warn!(error = %e, "an engine does not report its parameters"),
             }
         }
         self.catalog.commit(txn).await.map(|_| ())
@@ -167,7 +167,7 @@ impl AgentHost {
 /// Why no file system of ours can be mounted on this host, with the remedy.
 fn volumes_refused() -> Option<String> {
     let why = quorate_volume_fs::fuse::supported().err()?;
-    Some(format!("{why}; then start the node again."))
+    Some(format!("{why}; then restart the node."))
 }
 
 impl Installs {
@@ -189,7 +189,8 @@ impl Installs {
         let postgres = postgres.map(|install| {
             let version = install.version();
             let why = format!(
-                "PostgreSQL {version} was built without LDAP, by which it asks about tokens. Install a build that has it, as Debian's."
+                "PostgreSQL {version} was built without LDAP, which it needs to verify tokens. Install a build with \
+                 LDAP, such as Debian's."
             );
             (version.to_string(), why)
         });

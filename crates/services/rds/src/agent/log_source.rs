@@ -72,7 +72,7 @@ impl LogSource {
             }
             _ => Err(EngineError::Unexpected {
                 doing: String::from("look for the log"),
-                answer: String::from("what is archived is of another engine"),
+                answer: String::from("the archived log belongs to another engine"),
             }),
         }
     }

@@ -47,8 +47,9 @@ impl Logins {
         endpoint_names: Vec<String>,
         secret_of: SecretOf,
     ) -> Result<Logins, EngineError> {
-        let desk = LoginDesk::open(account)
-            .map_err(EngineError::io("listen for engines that ask about tokens"))?;
+        let desk = LoginDesk::open(account).map_err(EngineError::io(
+            "listen for the engines' requests to verify tokens",
+        ))?;
         Ok(Logins {
             desk,
             endpoint_address,
@@ -104,12 +105,15 @@ impl AgentHost {
             judged
         });
         if let Err(error) = logins.desk.answer(judge).await {
-            tracing::error!(%error, "engines cannot ask about tokens: nobody comes in with one");
+            tracing::error!(%error, "engines cannot verify tokens: IAM logins fail");
         }
     }
 
     fn judge(&self, verifier: &Verifier, asked: LoginQuestion<'_>) -> Result<(), String> {
-        let logins = self.logins.as_ref().ok_or("Nobody can tell.")?;
+        let logins = self
+            .logins
+            .as_ref()
+            .ok_or("This node cannot verify tokens.")?;
         let region = &self.config.owner.region;
         let ways = ways(&self.catalog, asked.member)?;
         let expected = Expected {

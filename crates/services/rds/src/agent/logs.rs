@@ -34,7 +34,7 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
                 LogOwner::Instance(id) => (&config.folder, id),
                 LogOwner::ClusterMember(id) => (&config.clusters, id),
             };
-            let logs = LogFolder::new(members, id).ok_or("no member has such a name")?;
+            let logs = LogFolder::new(members, id).ok_or("no member has this name")?;
             let (node, piece) = (config.node.clone(), question.piece);
             let reading = move || answer(&logs, &node, piece.as_ref());
             let answer = tokio::task::spawn_blocking(reading).await;
@@ -147,7 +147,7 @@ pub(crate) async fn keep(host: &AgentHost) {
         for (member, error) in &trouble {
             if !troubled.contains(member) {
                 let member = member.display();
-                tracing::warn!(%member, %error, "the logs of an engine are not kept within bounds");
+                tracing::warn!(%member, %error, "the logs of an engine could not be trimmed");
             }
         }
         troubled = trouble.into_iter().map(|(member, _)| member).collect();

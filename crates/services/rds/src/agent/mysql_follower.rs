@@ -47,7 +47,7 @@ impl Member {
         let (own, others) = (&look.instance().settings, &source.1.settings);
         if major_of(&own.engine_version) != major_of(&others.engine_version) {
             return Err(StepError::Host(format!(
-                "it cannot go on from where it is, and {}, whose data it needs, has version {}: make another replica",
+                "it cannot continue from its position, and it needs the data of {}, which has version {}: create another replica",
                 source.0, others.engine_version
             )));
         }
@@ -80,7 +80,7 @@ impl Member {
                 // Another one is made once this is gone.
                 self.end_seed(&id).await?;
                 Err(StepError::Host(format!(
-                    "the node of {} could not put its data into the archive: its log says why",
+                    "the node of {} could not write its data to the archive: see that node's log",
                     source.0
                 )))
             }
@@ -143,12 +143,12 @@ impl Member {
             && let Err(error) = undo_unanswered(&self.mysql_paths()?, to.address).await
         {
             // It is made anew then, if it has anything to undo.
-            tracing::warn!(instance = %look.id(), %error, "a server starts with all that it had logged");
+            tracing::warn!(instance = %look.id(), %error, "unacknowledged transactions could not be discarded: the server starts with its whole log");
         }
         match self.start_follower(look, Some(to.clone())).await {
             Err(StepError::Engine(error @ EngineError::ExitedEarly { .. })) => {
                 // Only rows can be undone. The primary has all that anybody was told of.
-                tracing::warn!(instance = %look.id(), %error, "a copy cannot be brought in line: it is made anew");
+                tracing::warn!(instance = %look.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
                 Ok(self.paths.remove_data()?)
             }
             Ok(()) => Ok(self.mark(look, &to.lineage, MemberRole::Standby)?),

@@ -41,7 +41,7 @@ impl Member {
                 return Ok(Progress::Done);
             }
             Ok(FreshCopy::None) if !self.tries.rests() => {
-                tracing::info!(instance = %look.id(), to = wanted.to, "its source is copied in another major version");
+                tracing::info!(instance = %look.id(), to = wanted.to, "copying its source, which has another major version");
                 if let Err(e) = self.begin_fresh(look, &source, &wanted.to) {
                     self.note_no_copy(look, &e);
                 }

@@ -55,15 +55,14 @@ impl AgentHost {
 /// Drives this node's members until `stop`, then stops their engines in order.
 pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
-        tracing::error!(error = %e, "the folder of copies cannot be made");
+        tracing::error!(error = %e, "the folder for copies cannot be created");
     }
     if !register(&stop, || host.register()).await {
         return;
     }
     let here = || &host.placed() | &host.copies();
     let member = |resource_id: &String| {
-        let complain =
-            |e| tracing::error!(resource = %resource_id, error = %e, "no place for a copy");
+        let complain = |e| tracing::error!(resource = %resource_id, error = %e, "a copy cannot be set up on this node");
         member(&host, resource_id).map_err(complain).ok()
     };
     tokio::select! {

@@ -57,7 +57,7 @@ impl Server {
             Server::Mysql(server) => mysql::keep_up(server, master_user).await,
         };
         if let Err(error) = kept {
-            tracing::warn!(%error, "an engine keeps what an earlier version made in it");
+            tracing::warn!(%error, "objects that an earlier version created in the engine could not be updated");
         }
     }
 }

@@ -46,7 +46,7 @@ pub(crate) enum SnapshotError {
     Catalog(CatalogError),
     #[error(transparent)]
     Piece(#[from] PieceError),
-    #[error("{0} is not the log that should lie there")]
+    #[error("{0} does not contain the expected log")]
     Misplaced(ObjectName),
     #[error("no archive is configured on node {0}")]
     NoArchive(String),
@@ -236,7 +236,7 @@ impl Member {
             let (data, account) = (place.data(), self.host.account.clone());
             let packed = file.clone();
             spawn_blocking(move || image::unpack(&packed, &data, &account)).await??;
-            fs::remove_file(&file).map_err(EngineError::io("remove what was unpacked"))?;
+            fs::remove_file(&file).map_err(EngineError::io("remove the unpacked files"))?;
             Ok::<MemberPaths, SnapshotError>(place)
         };
         let failed = |e| match e {

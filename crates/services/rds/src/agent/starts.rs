@@ -205,8 +205,8 @@ impl Member {
     ) -> Result<(), StepError> {
         let list = names.iter().cloned().collect::<Vec<_>>().join(", ");
         let trouble = format!(
-            "The DB instance has invalid parameters. The engine does not start with {list} as its parameter group has it, and \
-             runs without: {reason}"
+            "The DB instance has invalid parameters. The engine does not start with {list} as set in its parameter \
+             group, and runs without these settings: {reason}"
         );
         tracing::warn!(instance = %look.id(), %trouble, "parameters are left out");
         if self.speaks_for(look) {

@@ -121,7 +121,7 @@ impl Member {
             // The standby that took its place is not whole yet.
             return Ok(Progress::Waiting);
         }
-        tracing::info!(resource = %self.resource_id, "nobody wants this copy: it is removed");
+        tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is removed");
         self.fresh = None;
         self.paths.remove_all()?;
         self.host

@@ -247,12 +247,12 @@ impl Member {
             )
         } else if look.instance().order == Some(Order::RenewStandby) {
             (
-                "The standby restarts with the new class or version: the primary goes on without it",
+                "The standby restarts with the new class or version: the primary continues without it",
                 crate::model::EventCategory::Maintenance,
             )
         } else {
             (
-                "The standby does not answer: the primary goes on without it",
+                "The standby does not answer: the primary continues without it",
                 crate::model::EventCategory::Notification,
             )
         };

@@ -46,7 +46,7 @@ pub(super) async fn run_trials(host: &Arc<AgentHost>) {
         if let Some((resource_id, restore, trial)) = backups.iter().find_map(own) {
             let tried = try_restore(host, &resource_id, &restore).await;
             if let Err(error) = note(host, &resource_id, &trial, tried).await {
-                tracing::warn!(resource = %resource_id, %error, "what came of a trial restore is not noted");
+                tracing::warn!(resource = %resource_id, %error, "the result of a trial restore was not recorded");
                 tokio::time::sleep(LOOK_EVERY).await;
             }
             continue;
@@ -65,7 +65,9 @@ async fn try_restore(
     restore: &Restore,
 ) -> Result<(), StepError> {
     let Some(look) = Look::at(&host.catalog, resource_id)? else {
-        return Err(StepError::Host(String::from("the DB instance is gone")));
+        return Err(StepError::Host(String::from(
+            "the DB instance no longer exists",
+        )));
     };
     let folder = host.config.folder.with_file_name(FOLDER).join(resource_id);
     let emptied = || match fs::remove_dir_all(&folder) {
@@ -105,7 +107,7 @@ async fn note(
     let (message, category) = match &failure {
         None => (
             format!(
-                "The newest backup was restored for a test in {} s: its data is whole",
+                "The newest backup was restored for a test in {} s: its data is intact",
                 took_ms.div_ceil(1_000)
             ),
             EventCategory::Backup,
@@ -115,7 +117,7 @@ async fn note(
             EventCategory::Failure,
         ),
     };
-    tracing::info!(resource = %resource_id, message, "a trial restore is over");
+    tracing::info!(resource = %resource_id, message, "a trial restore has finished");
     retry(|| async {
         let Some(stored) = host.catalog.read::<InstanceBackup>(resource_id).await? else {
             return Ok(());

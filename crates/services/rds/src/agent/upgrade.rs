@@ -240,7 +240,7 @@ impl Member {
         self.tell_state(
             EngineState::Building,
             facts,
-            Some("its data is brought to another major version"),
+            Some("upgrading the data to another major version"),
         );
         let wanted = look.instance().upgrade.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {

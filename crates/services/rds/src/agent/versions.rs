@@ -174,12 +174,12 @@ fn missing(program: Program, recorded: &str, present: &[String]) -> String {
     let add = format!("`quorate engine add {}:{series}`", program.name());
     if present.is_empty() {
         return format!(
-            "{title} {series} is not on this host: {remedy}, then start the node again; or run {add}"
+            "{title} {series} is not on this host: {remedy}, then restart the node; or run {add}"
         );
     }
     format!(
-        "the data is of {title} {series}, and this host has {title} {}, which cannot run it: {remedy}, then start the node \
-         again; or run {add} (docs/engine-versions.md)",
+        "the data belongs to {title} {series}, and this host has {title} {}, which cannot run it: {remedy}, then \
+         restart the node; or run {add} (docs/engine-versions.md)",
         present.join(", ")
     )
 }

@@ -91,7 +91,7 @@ fn read_marker(text: &str) -> Result<LogPosition, RdsError> {
     };
     mark().map(LogPosition::After).ok_or_else(|| {
         RdsError::InvalidValue(String::from(
-            "The request has an invalid Marker. It is 0, or the Marker of an earlier answer.",
+            "The request has an invalid Marker. It must be 0 or the Marker of an earlier response.",
         ))
     })
 }
@@ -112,7 +112,7 @@ async fn ask(context: &Context<'_>, piece: Option<LogPiece>) -> Result<LogAnswer
     let asked = context.region.logs.ask(&node, question).await;
     asked.map_err(|why| {
         RdsError::LogsOutOfReach(format!(
-            "The log files of DB instance {id} are on node {node}, which does not give them: {why}"
+            "The log files of DB instance {id} cannot be fetched from node {node}: {why}"
         ))
     })
 }

@@ -54,7 +54,7 @@ pub(crate) async fn asked(
         return Ok(Some(group.id));
     }
     Err(RdsError::InvalidCombination(format!(
-        "The option group {name} is of {} {}, and the DB instance of {engine} {}.",
+        "The option group {name} is for {} {}, but the DB instance runs {engine} {}.",
         group.record.engine,
         group.record.major_version,
         major_of(engine_version)
@@ -270,7 +270,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Result<Vec<Element>, RdsErr
 async fn find(context: &Context<'_>, name: &str) -> Result<Stored<OptionGroup>, RdsError> {
     if name.starts_with(DEFAULT_PREFIX) {
         return Err(RdsError::InvalidOptionGroupState(format!(
-            "The option group {name} is a default one: it belongs to its engine's version, and does not change."
+            "The option group {name} is the default group of its engine version and cannot be changed."
         )));
     }
     let stored = context.read(&name.to_ascii_lowercase()).await?;

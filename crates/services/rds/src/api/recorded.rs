@@ -89,7 +89,7 @@ fn change_logs(
     let known = logs_of(engine);
     if let Some(log) = more.iter().chain(&less).find(|log| !known.contains(log)) {
         return Err(RdsError::InvalidCombination(format!(
-            "You cannot use the log types '{log}' with engine {engine}. Log types that it has: {}",
+            "You cannot use the log types '{log}' with engine {engine}. Supported log types: {}",
             known.join(", ")
         )));
     }

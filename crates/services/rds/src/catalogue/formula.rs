@@ -21,7 +21,7 @@ const FUNCTIONS: [&str; 4] = ["GREATEST", "LEAST", "SUM", "LOG"];
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FormulaError {
     /// Not of the grammar; the byte where reading stopped.
-    #[error("the formula `{text}` cannot be read from character {at} on")]
+    #[error("the formula `{text}` cannot be parsed at character {at}")]
     Syntax {
         /// The formula.
         text: String,

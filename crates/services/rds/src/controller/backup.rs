@@ -58,7 +58,7 @@ fn plan_expiry(
     if is_restored_from(world, &backup.id) {
         return None;
     }
-    let what = format!("{}: old backups go: {:?}", backup.id, expired.bases);
+    let what = format!("{}: removing old backups: {:?}", backup.id, expired.bases);
     let mut record = backup.record.clone();
     record.chains = expired.chains;
     record.going.extend(expired.folders);
@@ -129,12 +129,12 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
     if record != backup.record {
         return Some(Plan {
             txn: Txn::new().replace(backup, &record),
-            what: format!("{}: its archived log goes", backup.id),
+            what: format!("{}: removing its archived log", backup.id),
         });
     }
     record.going.is_empty().then(|| Plan {
         txn: Txn::new().remove(backup),
-        what: format!("{}: its archived log is gone", backup.id),
+        what: format!("{}: its archived log was removed", backup.id),
     })
 }
 
@@ -185,7 +185,7 @@ fn plan_end(world: &World, snapshot: &Stored<Snapshot>) -> Option<Plan> {
     let is_read = restores(world).any(|restore| restore.snapshot == snapshot.id);
     (!is_read).then(|| Plan {
         txn: Txn::new().replace(snapshot, &deleting(&snapshot.record)),
-        what: format!("snapshot {} goes", snapshot.id),
+        what: format!("removing snapshot {}", snapshot.id),
     })
 }
 
@@ -198,7 +198,7 @@ fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let (id, txn) = ordered_snapshot(world, stored, name)?;
     Some(Plan {
         txn: txn.require(stored),
-        what: format!("{}: snapshot {id} is ordered", stored.id),
+        what: format!("{}: snapshot {id} is requested", stored.id),
     })
 }
 

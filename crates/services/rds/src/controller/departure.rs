@@ -30,7 +30,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Instance>) -> Option
             let mut record = instance.clone();
             record.topology.members.remove(successor);
             record.topology.successor = None;
-            let what = format!("the successor on {successor} is given up");
+            let what = format!("the successor on {successor} is abandoned");
             Some(change(world, stored, &record, &[], &what))
         }
     }
@@ -87,7 +87,7 @@ fn plan_successor(world: &World, stored: &Stored<Instance>, outgoing: &NodeId) -
     let topology = &mut record.topology;
     topology.place(&node, world.now);
     topology.successor = Some(node.clone());
-    let what = format!("{node} is to succeed {outgoing}, which leaves the region");
+    let what = format!("{node} replaces {outgoing}, which is leaving the region");
     Some(change(world, stored, &record, &[], &what))
 }
 

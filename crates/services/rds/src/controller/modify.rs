@@ -160,7 +160,7 @@ fn take_all(world: &World, stored: &Stored<Instance>) -> Plan {
         .into_iter()
         .chain((at != asked).then_some(kept))
         .collect();
-    let mut plan = change(world, stored, &record, &told, "modification taken on");
+    let mut plan = change(world, stored, &record, &told, "modification accepted");
     if moved {
         let endpoint = moved_endpoint(world, stored, &record);
         plan.txn = plan.txn.put(&member_endpoint_id(&stored.id), &endpoint);

@@ -280,7 +280,7 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
             let own = primary.zone();
             let beside = world.place(&settings.engine_version, Some(&own), &[]);
             let node = beside.or_else(|| place(&[]))?;
-            let what = format!("moves to {node}, as {primary} leaves the region");
+            let what = format!("moves to {node}, because {primary} is leaving the region");
             record.topology.place(&node, world.now);
             Some(change(world, stored, &record, &[], &what))
         }
@@ -292,7 +292,7 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
                 stored,
                 &record,
                 &[],
-                &format!("standby on {node} given up"),
+                &format!("standby on {node} abandoned"),
             ))
         }
         Some((node, _)) if world.roster.away_ms(node) >= world.config.standby_replace_after_ms => {
@@ -304,7 +304,7 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
             record.topology.members.remove(&away);
             record.topology.place(&to, world.now);
             let message = format!(
-                "The zone of the standby does not answer: a new standby is made in {}",
+                "The zone of the standby does not answer: a new standby is created in {}",
                 to.zone()
             );
             let told = [(message.as_str(), EventCategory::Notification)];

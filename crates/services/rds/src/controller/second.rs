@@ -34,7 +34,7 @@ pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Pl
         SecondStep::Exchange => {
             let mut record = instance.clone();
             record.topology.exchange_standbys();
-            let what = format!("commits are to wait for {}", second?);
+            let what = format!("commits will wait for {}", second?);
             Some(change(world, stored, &record, &[], &what))
         }
         SecondStep::Place => {
@@ -65,7 +65,7 @@ fn place(world: &World, stored: &Stored<Instance>, from: Option<&NodeId>, to: &N
     }
     topology.place(to, world.now);
     topology.second = Some(to.clone());
-    let message = format!("A reader is made anew in {}", to.zone());
+    let message = format!("A reader is being recreated in {}", to.zone());
     let told = from.map(|_| (message.as_str(), EventCategory::Notification));
     let what = format!("second standby placed on {to}");
     change(world, stored, &record, told.as_slice(), &what)

@@ -46,8 +46,8 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
             storage.is_limit = true;
             if *size != before {
                 let message = format!(
-                    "The allocated storage was raised from {before} GiB to {size} GiB, as the DB instance began with more data \
-                     than it holds"
+                    "The allocated storage was raised from {before} GiB to {size} GiB, because the DB instance's \
+                     initial data did not fit"
                 );
                 told.push((message, EventCategory::ConfigurationChange));
                 take_size(&mut record, *size);

@@ -24,10 +24,10 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
             || world.now.millis_since(trial.began) > TRIAL_MAX_MS;
         let over = Trial {
             restore: None,
-            failure: Some(format!("node {} did not bring it to an end", trial.node)),
+            failure: Some(format!("node {} did not finish it", trial.node)),
             ..trial.clone()
         };
-        return is_lost.then(|| plan(stored, backup, over, "a trial restore is given up"));
+        return is_lost.then(|| plan(stored, backup, over, "a trial restore is abandoned"));
     }
     let every_ms = world.config.backup_trial_every_ms;
     let last = backup

@@ -81,9 +81,9 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
             if instance.status == Status::Upgrading {
                 record.status = Status::Available;
             }
-            let message = "The DB instance keeps its version, as its source does";
+            let message = "The DB instance keeps its version, because its source was not upgraded";
             let told = [(message, EventCategory::Notification)];
-            let what = "not upgraded, as its source is not";
+            let what = "not upgraded, because its source was not";
             Some(change(world, stored, &record, &told, what))
         }
     }
@@ -138,7 +138,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
                 stored,
                 &record,
                 &[],
-                "its data is brought over",
+                "its data is being upgraded",
             ))
         }
         UpgradeStep::GiveUp => {

@@ -76,7 +76,7 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
     } else if *only_standby_has_room && topology.is_serving() {
         Some("the primary has no storage left")
     } else if *only_standby_stays && topology.is_serving() {
-        Some("the primary's node leaves the region")
+        Some("the primary's node is leaving the region")
     } else {
         None
     };

@@ -152,15 +152,15 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
 fn decide_full(status: Status, room: Room, serves: bool) -> Option<StatusMove> {
     let full = |message| moved(Status::StorageFull, message, EventCategory::LowStorage);
     match (status, room) {
-        (Status::Available, Room::NoneOnDisk) => {
-            full("DB instance has exhausted its storage: free space where its data lies")
-        }
+        (Status::Available, Room::NoneOnDisk) => full(
+            "DB instance has exhausted its storage: free up space on the disk that holds its data",
+        ),
         (Status::Available, Room::UsedUp) => {
             full("Allocated storage has been exhausted. Allocate additional storage to resolve.")
         }
         (Status::StorageFull, Room::Enough) if serves => moved(
             Status::Available,
-            "DB instance has room again",
+            "DB instance has free storage again",
             EventCategory::Recovery,
         ),
         _ => None,

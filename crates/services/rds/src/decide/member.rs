@@ -165,12 +165,12 @@ fn decide_leader(facts: &MemberFacts) -> MemberStep {
         }
         (_, _) if !facts.lease_held => MemberStep::Wait("the node does not hold its lease"),
         (CopyFacts::None | CopyFacts::Outdated, _) if facts.ever_served => {
-            MemberStep::Lost("the primary's data is not there")
+            MemberStep::Lost("the primary's data is missing")
         }
         (CopyFacts::None, _) => MemberStep::Initialize,
         (CopyFacts::Outdated, _) => MemberStep::Remove,
         (CopyFacts::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
-        (CopyFacts::Led(_), _) => MemberStep::Lost("the primary's data is of an older epoch"),
+        (CopyFacts::Led(_), _) => MemberStep::Lost("the primary's data is from an older epoch"),
         (CopyFacts::Followed(_), _) => MemberStep::StartFollower(None),
     }
 }

@@ -125,7 +125,7 @@ impl MasterChange {
             Some(_) if names_one => Err(both()),
             Some(id) if rotates => {
                 let Some(stored) = context.read::<Secret>(id).await? else {
-                    return refused("The master user's secret is not there.");
+                    return refused("The master user's secret does not exist.");
                 };
                 let (another, verifier) = rotated(&stored.record, program);
                 Ok(MasterChange {

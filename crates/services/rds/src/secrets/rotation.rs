@@ -93,7 +93,7 @@ fn due(view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
         if let Some(rotation) = rotation.filter(|rotation| rotation.owner_is_available) {
             plans.push(Plan {
                 txn: rotation.txn,
-                what: format!("{}: another password, as it is time", name_of(&secret.id)),
+                what: format!("{}: scheduled password rotation", name_of(&secret.id)),
             });
         }
     }

@@ -49,7 +49,8 @@ impl Schedule {
         match schedule.interval_ms() {
             Some(_) => Ok(Some(schedule)),
             None => refused(
-                "Passwords are changed after 1 to 1000 days, or as rate(10 days) or rate(4 hours) says. cron() is not offered here.",
+                "The rotation interval must be 1 to 1000 days, or an expression such as rate(10 days) or rate(4 \
+                 hours). cron() is not offered here.",
             ),
         }
     }

@@ -65,7 +65,7 @@ impl SecretsService {
         let body = serde_json::from_slice(&call.body).map_err(|error| {
             Refusal::new(
                 "SerializationException",
-                format!("The body is no JSON object: {error}"),
+                format!("The body is not a JSON object: {error}"),
             )
         })?;
         let asked = Asked {
@@ -84,7 +84,7 @@ impl SecretsService {
             other => Err(Refusal::new(
                 "UnknownOperationException",
                 format!(
-                    "{other} is not offered here: only the passwords that RDS manages are kept, and RDS makes and deletes them."
+                    "{other} is not offered here: this service holds only the passwords that RDS manages. RDS creates and deletes them."
                 ),
             )),
         }
@@ -193,7 +193,7 @@ impl Asked<'_> {
             .get("Filters")
             .is_some_and(|filters| filters != &json!([]))
         {
-            let why = "Filters are not offered here: all secrets are RDS's.";
+            let why = "Filters are not offered here: all secrets belong to RDS.";
             return Err(Refusal::new("InvalidParameterException", why));
         }
         let secrets = self.catalog.list::<Secret>().await?;
@@ -274,7 +274,7 @@ impl Service for SecretsService {
                 tracing::warn!(
                     request = call.request_id,
                     why,
-                    "a call of Secrets Manager failed"
+                    "a Secrets Manager call failed"
                 );
             }
             respond(&call.request_id, answer)

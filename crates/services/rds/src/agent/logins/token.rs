@@ -25,7 +25,7 @@ pub(super) struct Expected<'a> {
 /// Why a token lets nobody in. Says nothing of what is in it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("The password is no authentication token.")]
+    #[error("The password is not an authentication token.")]
     NoToken,
     #[error("The token is for another user.")]
     User,
@@ -36,7 +36,7 @@ pub(super) enum Refusal {
     #[error("The token has expired.")]
     Expired,
     /// With AWS's code.
-    #[error("The token's signature does not hold: {0}.")]
+    #[error("The token's signature is invalid: {0}.")]
     Signature(&'static str),
 }
 

@@ -113,7 +113,7 @@ impl Engines {
         if self.versions(engine).next().is_none() {
             let program = engine.packaged_program();
             return Err(RdsError::InsufficientCapacity(format!(
-                "No host of region {} has {}. Install it (apt-get install {}) and start the zones again.",
+                "No host of region {} has {}. Install it (apt-get install {}) and restart the zones.",
                 context.region.name,
                 program.title(),
                 program.package()
@@ -178,7 +178,7 @@ impl Engines {
         }
         if able.is_empty() || (multi_az && able.len() < 2) {
             return Err(RdsError::InsufficientCapacity(format!(
-                "Hosts of {} zone(s) have {title} {version}; a Multi-AZ instance needs two, any other one.",
+                "Hosts of {} zone(s) have {title} {version}. A Multi-AZ instance needs two such zones; other instances need one.",
                 able.len()
             )));
         }
@@ -203,7 +203,7 @@ fn how_to_add(engine: ApiEngine, version: &str) -> String {
         return String::new();
     }
     let image = engine.programs()[0].name();
-    format!(". Add it on the hosts that are to run it: quorate engine add {image}:{version}")
+    format!(". Add it on the hosts that should run it: quorate engine add {image}:{version}")
 }
 
 /// The engines that a host's program serves.

@@ -243,7 +243,7 @@ pub(crate) fn zone(
         .ok_or_else(|| {
             let names: Vec<&str> = zones.iter().map(ZoneName::as_str).collect();
             RdsError::InvalidNetworkState(format!(
-                "Availability zone {text} is not one of region {}: choose one of {}.",
+                "Availability zone {text} is not in region {}: choose one of {}.",
                 context.region.name,
                 names.join(", ")
             ))

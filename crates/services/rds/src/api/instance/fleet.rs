@@ -46,7 +46,7 @@ impl Fleet {
         instances.find(|instance| instance.id == id).ok_or_else(|| {
             if self.members().any(|(_, member, _)| member == id) {
                 RdsError::InvalidInstanceState(format!(
-                    "DB instance {id} is a member of a DB cluster: this action is for DB instances of their own."
+                    "DB instance {id} is a member of a DB cluster: this action is only for standalone DB instances."
                 ))
             } else {
                 RdsError::InstanceNotFound(name.to_owned())

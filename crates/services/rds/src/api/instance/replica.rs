@@ -106,14 +106,14 @@ fn check_source(fleet: &Fleet, source: &Stored<Instance>) -> Result<(), RdsError
     }
     if depth > DEPTH_MAX {
         return refused(format!(
-            "DB instance {} is read replica {} in its line already: at most {DEPTH_MAX} may follow one another.",
+            "DB instance {} is already at level {} of a chain of read replicas: a chain can have at most {DEPTH_MAX} levels.",
             source.id,
             depth - 1
         ));
     }
     if fleet.replicas_of(&source.id).count() >= REPLICAS_MAX {
         return Err(RdsError::InstanceQuotaExceeded(format!(
-            "DB instance {} has {REPLICAS_MAX} read replicas already, which is the most that it may have.",
+            "DB instance {} already has the maximum of {REPLICAS_MAX} read replicas.",
             source.id
         )));
     }

@@ -122,7 +122,8 @@ fn check_line(fleet: &Fleet, stored: &Stored<Instance>, to: &str) -> Result<(), 
         return Ok(());
     }
     refused(format!(
-        "DB instance {id} has read replicas of an earlier version, which could not follow it any more: upgrade {} first.",
+        "DB instance {id} has read replicas of an earlier version, which could not replicate from it after the \
+         upgrade: upgrade {} first.",
         behind.join(", ")
     ))
 }
@@ -143,7 +144,7 @@ pub(crate) async fn check_host(
         return Ok(());
     }
     Err(RdsError::InsufficientCapacity(format!(
-        "The host of node {node}, where the data of DB instance {id} is, does not have {} {version}. Add it there: \
+        "The host of node {node} holds the data of DB instance {id} and does not have {} {version}. Add it there: \
          quorate engine add {}:{version}",
         program.title(),
         program.name()

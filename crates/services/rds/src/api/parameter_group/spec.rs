@@ -80,8 +80,8 @@ impl FamilySpecs {
         };
         let zones: Vec<&str> = zones.iter().map(ZoneName::as_str).collect();
         Err(RdsError::InvalidValue(format!(
-            "Invalid parameter value: {value} for: {} The library {} is not installed in {}: install the package {} on the \
-             hosts there and start their zones again.",
+            "Invalid parameter value: {value} for: {} The library {} is not installed in {}: install the package {} on \
+             the hosts there and restart their zones.",
             spec.name,
             library.name,
             zones.join(", "),

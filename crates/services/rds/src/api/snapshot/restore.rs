@@ -22,7 +22,8 @@ pub(crate) async fn restore(context: &Context<'_>) -> Result<Vec<Element>, RdsEr
     let stored = read::named(context).await?;
     read::require_available(&stored)?;
     let settings = settings(context, &stored.record.settings).await?;
-    let missing = || RdsError::InvalidSnapshotState(format!("{} is not there.", stored.id));
+    let missing =
+        || RdsError::InvalidSnapshotState(format!("The data of {} is missing.", stored.id));
     let object = stored.record.object.clone().ok_or_else(missing)?;
     if Fleet::read(context).await?.is_taken(&id) {
         return Err(RdsError::InstanceAlreadyExists);
@@ -63,7 +64,7 @@ pub(super) async fn settings(
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {
         return Err(RdsError::InvalidCombination(format!(
-            "Invalid DB engine: {engine}. The one that is restored is {}.",
+            "Invalid DB engine: {engine}. The source's engine is {}.",
             source.engine
         )));
     }

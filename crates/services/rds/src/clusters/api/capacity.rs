@@ -23,7 +23,7 @@ pub(super) async fn check(
     let zones_all = &context.region.zones;
     if zones_all.len() < ZONES {
         return Err(RdsError::InsufficientStorageCapacity(format!(
-            "A DB cluster's volume lies in {ZONES} zones; region {} has {}.",
+            "A DB cluster's volume needs {ZONES} zones; region {} has {}.",
             context.region.name,
             zones_all.len()
         )));

@@ -67,7 +67,7 @@ impl Attempt {
                 ..self.clone()
             },
             Some(other) if other == run => self.clone(),
-            Some(_) => self.failed(String::from("its node was started anew"), now),
+            Some(_) => self.failed(String::from("its node restarted"), now),
         }
     }
 }

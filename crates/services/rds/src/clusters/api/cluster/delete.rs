@@ -22,7 +22,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Result<Vec<Element>, RdsErr
     let snapshot = params.text(SNAPSHOT);
     if params.boolean("DeleteAutomatedBackups")? == Some(false) {
         return Err(RdsError::InvalidCombination(String::from(
-            "DeleteAutomatedBackups=false isn't supported here: automated backups go with their cluster.",
+            "DeleteAutomatedBackups=false isn't supported here: automated backups are deleted with their cluster.",
         )));
     }
     retry(|| async {
@@ -84,7 +84,7 @@ fn deleted(
     }
     if snapshot.is_some() && cluster.restore.is_some() {
         return Err(RdsError::InvalidClusterState(format!(
-            "Cluster {} has nothing to take a final snapshot of yet.",
+            "Cluster {} has no data for a final snapshot yet.",
             stored.id
         )));
     }

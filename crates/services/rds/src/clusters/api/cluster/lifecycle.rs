@@ -32,13 +32,13 @@ pub(crate) async fn failover(context: &Context<'_>) -> Result<Vec<Element>, RdsE
             }
             Some(to) if !able(to) => {
                 return Err(RdsError::InvalidInstanceState(format!(
-                    "DB instance {to} cannot take over DB cluster {}: it is not a reader that is available.",
+                    "DB instance {to} cannot take over DB cluster {}: it is not an available reader.",
                     stored.id
                 )));
             }
             None if !cluster.members.keys().any(able) => {
                 return Err(RdsError::InvalidClusterState(format!(
-                    "DB cluster {} has no reader that is available to fail over to.",
+                    "DB cluster {} has no available reader to fail over to.",
                     stored.id
                 )));
             }

@@ -75,7 +75,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Result<Vec<Element>, RdsErr
         let verifier = password.or_else(|| master.verifier.clone());
         if verifier.is_some() && stored.record.replicates.is_some() {
             return Err(RdsError::InvalidClusterState(format!(
-                "DbCluster {} is a read replica: its master password is its source's.",
+                "DbCluster {} is a read replica: it uses the master password of its source.",
                 stored.id
             )));
         }
@@ -96,7 +96,7 @@ fn asked(context: &Context<'_>) -> Result<Asked, RdsError> {
     offered::check(context)?;
     if params.text("DBSubnetGroupName").is_some() {
         return Err(RdsError::InvalidCombination(String::from(
-            "DBSubnetGroupName cannot be changed of a DB cluster here.",
+            "The DBSubnetGroupName of a DB cluster cannot be changed here.",
         )));
     }
     let password = params.text("MasterUserPassword");

@@ -29,7 +29,7 @@ pub(super) async fn asked(
         return match params.text(MEMBER_GROUP) {
             None => Ok(None),
             Some(_) => Err(RdsError::InvalidCombination(format!(
-                "{MEMBER_GROUP} comes with an upgrade to another major version: modify the DB instances of the cluster."
+                "{MEMBER_GROUP} can only be specified with a major version upgrade: modify the DB instances of the cluster instead."
             ))),
         };
     };
@@ -107,7 +107,7 @@ async fn check_line(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<(
     let refused = |why: String| Err(RdsError::InvalidClusterState(why));
     if cluster.replicates.is_some() {
         return refused(format!(
-            "DbCluster {id} is a read replica, whose major version is its source's: promote it first."
+            "DbCluster {id} is a read replica and must have the major version of its source: promote it first."
         ));
     }
     let clusters: Vec<Stored<Cluster>> = context.list().await?;

@@ -38,18 +38,25 @@ pub(crate) async fn create(context: &Context<'_>) -> Result<Vec<Element>, RdsErr
         let stored = cluster::find(context, cluster_name).await?;
         require_available(&stored)?;
         let record = &stored.record;
-        if context.read::<Endpoint>(&custom_endpoint_id(&name)).await?.is_some() {
+        if context
+            .read::<Endpoint>(&custom_endpoint_id(&name))
+            .await?
+            .is_some()
+        {
             return Err(RdsError::ClusterEndpointAlreadyExists(name.clone()));
         }
         check_members(record, &endpoint.members)?;
         if record.endpoints.custom.len() >= PER_CLUSTER_MAX {
             return Err(RdsError::ClusterEndpointQuotaExceeded(format!(
-                "DB cluster {} has {PER_CLUSTER_MAX} custom endpoints already, which is the most that it may have.",
+                "DB cluster {} already has the maximum of {PER_CLUSTER_MAX} custom endpoints.",
                 stored.id
             )));
         }
         let mut record = record.clone();
-        record.endpoints.custom.insert(name.clone(), endpoint.clone());
+        record
+            .endpoints
+            .custom
+            .insert(name.clone(), endpoint.clone());
         let txn = Txn::new().require_absent::<Endpoint>(&custom_endpoint_id(&name));
         let txn = records::change_in(txn, &stored, &record);
         let txn = ports::claim_of_cluster(context, txn, &stored.id, &record).await?;

@@ -89,7 +89,7 @@ fn check_room(fleet: &Fleet, stored: &Stored<Cluster>, id: &str) -> Result<(), R
     require_running(stored)?;
     if stored.record.members.len() >= MEMBERS_MAX {
         return Err(RdsError::InstanceQuotaExceeded(format!(
-            "DB cluster {} has {MEMBERS_MAX} DB instances already, which is the most that it may have.",
+            "DB cluster {} already has the maximum of {MEMBERS_MAX} DB instances.",
             stored.id
         )));
     }

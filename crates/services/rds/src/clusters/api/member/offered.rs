@@ -54,7 +54,7 @@ pub(super) fn check(context: &Context<'_>, asking: Asking) -> Result<(), RdsErro
         .find(|name| params.text(name).is_some_and(|value| !idle(value)))
     {
         return Err(RdsError::InvalidCombination(format!(
-            "{name} isn't supported for DB instances of a DB cluster: the storage of a DB cluster grows by itself."
+            "{name} isn't supported for DB instances of a DB cluster: the storage of a DB cluster grows automatically."
         )));
     }
     if params

@@ -21,7 +21,8 @@ pub(crate) async fn restore_from_snapshot(context: &Context<'_>) -> Result<Vec<E
     snapshot::require_available(&stored)?;
     let settings = settings::settings(context, &stored.record.settings).await?;
     let image = stored.record.image.clone();
-    let missing = || RdsError::InvalidClusterSnapshotState(format!("{} is not there.", stored.id));
+    let missing =
+        || RdsError::InvalidClusterSnapshotState(format!("The data of {} is missing.", stored.id));
     let shape = image.as_ref().ok_or_else(missing)?;
     let restore = ClusterRestore {
         page_bytes: shape.page_bytes,

@@ -24,7 +24,7 @@ pub(crate) async fn create_replica(
     let params = &context.params;
     if let Some(name) = OF_SOURCE.iter().find(|name| params.text(name).is_some()) {
         return Err(RdsError::InvalidCombination(format!(
-            "{name} cannot be specified with ReplicationSourceIdentifier: a replica has its source's."
+            "{name} cannot be specified with ReplicationSourceIdentifier: a replica inherits it from its source."
         )));
     }
     params.required("Engine")?;

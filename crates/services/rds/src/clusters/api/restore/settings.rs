@@ -86,7 +86,7 @@ fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<(), R
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {
         return Err(RdsError::InvalidValue(format!(
-            "Invalid DB engine: {engine}. The source's is {}.",
+            "Invalid DB engine: {engine}. The source's engine is {}.",
             source.engine
         )));
     }
