@@ -22,14 +22,14 @@ impl Member {
         let order = match order {
             Ok(order) => order,
             Err(e) => {
-                tracing::warn!(resource = %self.resource_id, error = %e, "a crash that was ordered cannot be brought about");
+                tracing::warn!(resource = %self.resource_id, error = %e, "a requested crash cannot be triggered");
                 return false;
             }
         };
         let Some(order) = order else {
             return false;
         };
-        tracing::info!(resource = %self.resource_id, order, "a crash is brought about on order");
+        tracing::info!(resource = %self.resource_id, order, "triggering a requested crash");
         if let Some(mount) = &mut self.mount {
             mount.process.crash();
         }

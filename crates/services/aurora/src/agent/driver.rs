@@ -55,7 +55,7 @@ impl Driven for Member {
     }
 
     async fn failed(&mut self, error: StepError) {
-        tracing::warn!(resource = %self.resource_id, %error, "a step failed and is tried again");
+        tracing::warn!(resource = %self.resource_id, %error, "a step failed and will be retried");
         self.tell_trouble(error.to_string());
         self.note_failure(&error).await;
     }

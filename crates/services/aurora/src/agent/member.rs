@@ -137,7 +137,7 @@ impl Member {
         else {
             return;
         };
-        tracing::warn!(resource = %self.resource_id, ?exit, "an engine over a volume has ended");
+        tracing::warn!(resource = %self.resource_id, ?exit, "the engine of a cluster member has exited");
         self.crashed = true;
         self.drop_engine();
     }

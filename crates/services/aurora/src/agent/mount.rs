@@ -110,7 +110,7 @@ impl MountProcess {
             .is_err()
             && let Err(e) = self.child.kill().await
         {
-            tracing::error!(error = %e, "a mount process does not end");
+            tracing::error!(error = %e, "a mount process did not exit");
         }
         take_away(&self.mountpoint);
     }
@@ -125,7 +125,7 @@ async fn write_line<T: serde::Serialize>(stdin: &mut ChildStdin, line: &T) -> st
 async fn give_orders(mut stdin: ChildStdin, mut waiting: mpsc::Receiver<MountOrder>) {
     while let Some(order) = waiting.recv().await {
         if let Err(e) = write_line(&mut stdin, &order).await {
-            return tracing::debug!(error = %e, "a mount process takes no orders any more");
+            return tracing::debug!(error = %e, "a mount process no longer accepts commands");
         }
     }
 }
@@ -138,7 +138,7 @@ async fn hear(stdout: ChildStdout, told: watch::Sender<MountState>) {
             Ok(news) => {
                 told.send_modify(|state| take(state, news, started.elapsed()));
             }
-            Err(e) => tracing::error!(error = %e, "a mount process says what nobody knows"),
+            Err(e) => tracing::error!(error = %e, "a mount process sent an unknown message"),
         }
     }
     told.send_modify(|state| {

@@ -36,7 +36,7 @@ pub(super) fn read(folder: &Path) -> Result<Option<Epoch>, EngineError> {
         Err(e) => return Err(failed()(e)),
     };
     let epoch = text.trim().parse().map(Epoch);
-    let epoch = epoch.map_err(|e| failed()(io::Error::other(format!("no epoch: {e}"))))?;
+    let epoch = epoch.map_err(|e| failed()(io::Error::other(format!("not a valid epoch: {e}"))))?;
     Ok(Some(epoch))
 }
 

@@ -53,7 +53,7 @@ impl Member {
         }
         let writer = writer_address(look);
         if self.is_alone && writer.is_some() {
-            tracing::info!(member = %look.name(), "there is a writer again: the reader begins again over its volume");
+            tracing::info!(member = %look.name(), "the cluster has a writer again: the reader restarts on the current volume");
             look.change(&self.host, records::member_builds).await?;
             self.end_all(Stop::AtOnce).await;
             return Ok(Progress::Done);
@@ -93,7 +93,7 @@ impl Member {
         if !self.is_outgrown(look, server).await? {
             return Ok(false);
         }
-        tracing::info!(member = %look.name(), "the writer was given more than its follower has: that one starts again");
+        tracing::info!(member = %look.name(), "the writer has higher limits than this reader: the reader restarts");
         look.change(&self.host, records::member_builds).await?;
         self.end_engine(Stop::InOrder).await;
         Ok(true)
@@ -109,7 +109,7 @@ impl Member {
         if look.cluster().writer_runs() {
             return Ok(Progress::Waiting);
         }
-        tracing::info!(member = %look.name(), "nobody to follow from an old moment: the reader begins again");
+        tracing::info!(member = %look.name(), "the reader's view is old and there is no writer to follow: the reader restarts");
         self.end_all(Stop::AtOnce).await;
         Ok(Progress::Done)
     }
@@ -151,7 +151,7 @@ impl Member {
         if !ours.into_inner() {
             return Ok(false);
         }
-        tracing::info!(member = %look.name(), bytes, "a reader's own pages take much room: it begins again over a newer view");
+        tracing::info!(member = %look.name(), bytes, "the reader's overlay is too large: the reader restarts on a newer view");
         self.end_all(Stop::AtOnce).await;
         Ok(true)
     }
@@ -163,7 +163,7 @@ impl Member {
         if now.saturating_duration_since(since) < STREAM_TIMEOUT {
             return Ok(Progress::Waiting);
         }
-        tracing::warn!(member = %look.name(), "no stream from a writer that serves: the reader is made anew");
+        tracing::warn!(member = %look.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
         look.change(&self.host, records::member_builds).await?;
         self.end_all(Stop::AtOnce).await;
         Ok(Progress::Done)

@@ -45,10 +45,10 @@ impl Member {
         let mut following = server.following().await?;
         if writer.is_none() {
             following.trouble = Some(String::from(
-                "its replication source has no writer that serves",
+                "its replication source has no writer that is running",
             ));
         } else if !following.streams {
-            let why = || String::from("nothing comes from its replication source");
+            let why = || String::from("it receives nothing from its replication source");
             following.trouble = following.trouble.or_else(|| Some(why()));
         }
         Ok(Some(following))

@@ -16,13 +16,12 @@ use crate::agent::{backup, transfer, volumes};
 /// segments, some of them on this very node: it needs threads of its own.
 pub async fn run_agent(host: Arc<AuroraHost>, stop: CancellationToken) {
     if let Err(e) = host.base.account.make_private_dir(&host.config.folder) {
-        tracing::error!(error = %e, "the folder of cluster members cannot be made");
+        tracing::error!(error = %e, "the folder for cluster members cannot be created");
     }
     let here = || &placed(&host) | &left(&host);
     let member = |resource_id: &String| {
         let member = Member::new(host.clone(), resource_id);
-        let complain =
-            |e| tracing::error!(resource = %resource_id, error = %e, "no place for a member");
+        let complain = |e| tracing::error!(resource = %resource_id, error = %e, "a member cannot be set up on this node");
         member.map_err(complain).ok()
     };
     drive_all(host.base.catalog.view(), &stop, here, member).await;

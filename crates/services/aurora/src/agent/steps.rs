@@ -46,7 +46,7 @@ impl Member {
             MemberStep::GiveUp => self.give_up(look).await,
             MemberStep::MountWriter => self.mount_writer(look).await?,
             MemberStep::MountReader if self.rests() => {
-                self.tell_waiting(look, "the last mount was of no use");
+                self.tell_waiting(look, "the last mount was unusable");
                 return Ok(Progress::Waiting);
             }
             MemberStep::MountReader => self.mount_reader(look).await?,
@@ -87,7 +87,7 @@ impl Member {
         if members.any(here) {
             return Ok(Progress::Done);
         }
-        tracing::info!(resource = %self.resource_id, "a member of a cluster is not here any more");
+        tracing::info!(resource = %self.resource_id, "a cluster member is no longer on this node");
         self.remove().await?;
         Ok(Progress::Gone)
     }
@@ -205,7 +205,7 @@ impl Member {
         self.tell_state(
             look,
             AuroraEngineState::Starting,
-            Some(String::from("an empty database is made")),
+            Some(String::from("creating an empty database")),
         );
         self.make_files(look).await?;
         std::fs::write(self.paths.data().join(INITIALIZED), b"")
@@ -222,7 +222,7 @@ impl Member {
         let ready = tokio::select! {
             ready = engine.server.wait_ready(START_TIMEOUT) => ready,
             () = self.writer_is_gone(look), if is_beside_writer => {
-                tracing::info!(member = %look.name(), "nobody to follow: the reader begins again without a writer");
+                tracing::info!(member = %look.name(), "there is no writer to follow: the reader restarts without one");
                 self.engine = Some(engine);
                 self.end_all(Stop::AtOnce).await;
                 return Ok(());
@@ -258,7 +258,7 @@ impl Member {
     }
 
     async fn restart(&mut self, look: &Look) -> Result<(), StepError> {
-        tracing::info!(member = %look.name(), "restart on order");
+        tracing::info!(member = %look.name(), "restarting as requested");
         look.change(&self.host, records::member_builds).await?;
         self.end_engine(Stop::InOrder).await;
         look.change(&self.host, records::member_rebooted).await

@@ -126,7 +126,7 @@ impl Member {
 
     /// One round of an upgrade while nobody writes.
     pub(super) async fn go_on_upgrading(&mut self, look: &Look) -> Result<Progress, StepError> {
-        let why = String::from("its data is brought to another major version");
+        let why = String::from("upgrading the data to another major version");
         self.tell_state(look, AuroraEngineState::Starting, Some(why));
         let wanted = look.cluster().upgrades.present.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
@@ -170,7 +170,10 @@ impl Member {
             let backup = base.catalog.read::<ClusterBackup>(resource_id).await?;
             if let Some(backup) = backup {
                 let mut ended = backup.record.clone();
-                if end_chain(&mut ended.chains, "the cluster got another major version") {
+                if end_chain(
+                    &mut ended.chains,
+                    "the cluster was upgraded to another major version",
+                ) {
                     txn = txn.replace(&backup, &ended);
                 }
             }

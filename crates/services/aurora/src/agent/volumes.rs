@@ -99,7 +99,7 @@ async fn make_segments(
     let made = match host.segments.arrange(layout, birth).await {
         Ok(made) => made,
         Err(e) => {
-            tracing::error!(volume = %layout.volume, error = %e, "segments cannot be made");
+            tracing::error!(volume = %layout.volume, error = %e, "segments cannot be created");
             return Ok(());
         }
     };

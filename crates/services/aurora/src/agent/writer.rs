@@ -43,7 +43,7 @@ impl Member {
             self.renew_roles(look, &server).await?;
             if let Err(error) = server.keep_up(&settings.master_username).await {
                 // It serves all the same, as it did before.
-                tracing::warn!(%error, "an engine keeps what an earlier version made in it");
+                tracing::warn!(%error, "objects that an earlier version created in the engine could not be updated");
             }
         }
         self.bootstrapped = true;

@@ -44,7 +44,7 @@ fn plan_record(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         txn: Txn::new()
             .insert(&stored.record.resource_id, &ClusterBackup::default())
             .require(stored),
-        what: format!("cluster {}: backed up from here on", stored.id),
+        what: format!("cluster {}: continuous backup starts", stored.id),
     })
 }
 
@@ -140,7 +140,7 @@ fn plan_base(
         .insert(&id, &snapshot)
         .put(&event_id, &event)
         .require(stored);
-    let what = format!("cluster {}: {id} is to be taken", stored.id);
+    let what = format!("cluster {}: {id} is requested", stored.id);
     Some(Plan { txn, what })
 }
 
@@ -227,7 +227,7 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
     for snapshot in automated(world, id).filter(|s| expired.bases.contains(&s.id)) {
         txn = txn.replace(snapshot, &deleting(&snapshot.record));
     }
-    let what = format!("cluster {}: old backups go: {:?}", id, expired.bases);
+    let what = format!("cluster {}: removing old backups: {:?}", id, expired.bases);
     Some(Plan { txn, what })
 }
 
@@ -269,11 +269,11 @@ pub(crate) fn plan_backup_removal(world: &World, backup: &Stored<ClusterBackup>)
             .fold(Txn::new().replace(backup, &record), |txn, snapshot| {
                 txn.replace(snapshot, &deleting(&snapshot.record))
             });
-        let what = format!("volume {id}: its automated backups go");
+        let what = format!("volume {id}: removing its automated backups");
         return Some(Plan { txn, what });
     }
     (left.is_empty() && record.going.is_empty()).then(|| Plan {
         txn: Txn::new().remove(backup),
-        what: format!("volume {id}: its automated backups are gone"),
+        what: format!("volume {id}: its automated backups were removed"),
     })
 }

@@ -47,7 +47,7 @@ fn take_token_logins(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         stored,
         &record,
         &[],
-        "who comes in with a token",
+        "IAM authentication changed",
     ))
 }
 
@@ -115,6 +115,6 @@ fn take_member_changes(world: &World, stored: &Stored<Cluster>) -> Option<Plan> 
         message,
         EventCategory::ConfigurationChange,
     )];
-    let what = format!("{id}: modification taken on");
+    let what = format!("{id}: modification accepted");
     Some(change(world, stored, &record, &told, &what))
 }

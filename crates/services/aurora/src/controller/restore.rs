@@ -13,8 +13,8 @@ use crate::decide::transfer::{
 };
 
 const NO_VOLUME: &str = "its volume could not be placed";
-const NO_SOURCE: &str = "the DB cluster that it is restored from is gone";
-const NO_READING: &str = "the DB cluster that it is restored from has no writer that serves";
+const NO_SOURCE: &str = "the source DB cluster no longer exists";
+const NO_READING: &str = "the source DB cluster has no running writer";
 
 /// The next step of a restore that is not over.
 pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {

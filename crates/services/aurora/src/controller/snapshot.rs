@@ -17,7 +17,7 @@ use crate::decide::transfer::{
     ReadingWay, TransferDecision, TransferFacts, decide_reading, decide_transfer,
 };
 
-const NO_READING: &str = "the cluster had no writer that serves";
+const NO_READING: &str = "the cluster had no running writer";
 
 /// The first change that is due to a snapshot, if any is.
 pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> Option<Plan> {
@@ -27,7 +27,12 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
     }
     let cluster = world.cluster_of(&snapshot.cluster_resource_id);
     let Some(cluster) = cluster else {
-        return Some(plan_failure(world, stored, None, "its DB cluster is gone"));
+        return Some(plan_failure(
+            world,
+            stored,
+            None,
+            "its DB cluster no longer exists",
+        ));
     };
     let way = decide_reading(&cluster.record);
     let decision = decide_transfer(&TransferFacts {

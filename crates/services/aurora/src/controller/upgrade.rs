@@ -39,7 +39,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
         UpgradeStep::Change if is_read(world, cluster) => None,
         UpgradeStep::Change => {
             let record = entered(cluster, upgrade, UpgradeStage::Changing);
-            let what = "its data is brought over";
+            let what = "its data is being upgraded";
             Some(change(world, stored, &record, &[], what))
         }
         UpgradeStep::GiveUp => {

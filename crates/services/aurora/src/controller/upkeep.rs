@@ -28,7 +28,7 @@ pub async fn run_snapshot_upkeep(
         let all_done = match look(&replica, archive.as_ref(), &owner).await {
             Ok(all_done) => all_done,
             Err(e) => {
-                tracing::debug!(error = %e, "cluster snapshots could not be looked after");
+                tracing::debug!(error = %e, "the maintenance of cluster snapshots failed");
                 false
             }
         };

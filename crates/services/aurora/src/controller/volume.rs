@@ -111,7 +111,7 @@ fn told(decision: &RepairDecision) -> String {
             by.copy, by.node, away.copy, away.node
         ),
         RepairDecision::Finish => String::from("segment replaced"),
-        RepairDecision::GoBack => String::from("replacement given up"),
+        RepairDecision::GoBack => String::from("replacement abandoned"),
     }
 }
 

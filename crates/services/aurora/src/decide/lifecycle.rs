@@ -141,7 +141,9 @@ pub fn decide_member_status(
         | Status::Upgrading
             if failed =>
         {
-            let why = cluster.detail_of(id).unwrap_or("its node does not say why");
+            let why = cluster
+                .detail_of(id)
+                .unwrap_or("its node reports no reason");
             let message = format!("The DB instance cannot be brought up: {why}");
             moved(Status::Failed, &message, EventCategory::Failure)
         }

@@ -82,7 +82,7 @@ pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
         },
         _ if waited_ms <= READY_WAIT_MS => TransferDecision::Wait,
         (Some(why), _) => TransferDecision::Fail(why.to_owned()),
-        (None, None) => TransferDecision::Fail(String::from("no node that could do it answers")),
+        (None, None) => TransferDecision::Fail(String::from("no suitable node answers")),
     }
 }
 

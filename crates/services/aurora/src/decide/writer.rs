@@ -64,7 +64,7 @@ const SILENT: &str = "the writer's node does not answer";
 const GAVE_UP: &str = "the database engine of the writer stopped";
 const DELETED: &str = "the writer is being deleted";
 const ORDERED: &str = "a user asked for it";
-const LEAVES: &str = "the writer's node leaves the region";
+const LEAVES: &str = "the writer's node is leaving the region";
 
 /// Decides who writes.
 #[must_use]

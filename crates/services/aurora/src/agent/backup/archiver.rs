@@ -211,7 +211,7 @@ impl<'a> Archiver<'a> {
         let complete = match self.source.complete().await {
             Ok(complete) => complete,
             Err(e) => {
-                tracing::debug!(volume = %volume, error = %e, "no log is read");
+                tracing::debug!(volume = %volume, error = %e, "the log could not be read");
                 return Ok(());
             }
         };
@@ -228,7 +228,7 @@ impl<'a> Archiver<'a> {
                     Ok(entries) => entries,
                     Err(e @ ReadError::Gone(_)) => return Err(e.into()),
                     Err(e) => {
-                        tracing::debug!(volume = %volume, error = %e, "the log is not read on");
+                        tracing::debug!(volume = %volume, error = %e, "reading the log cannot continue");
                         break;
                     }
                 };
@@ -256,7 +256,7 @@ impl<'a> Archiver<'a> {
             let file = self.describe(first);
             if let Err(e) = self.store_file(&file, first).await {
                 let since = *self.failing.get_or_insert_with(Instant::now);
-                tracing::warn!(volume = %self.resource_id, error = %e, "the archive takes no log");
+                tracing::warn!(volume = %self.resource_id, error = %e, "the log could not be written to the archive");
                 return if since.elapsed() < STORE_WITHIN {
                     Ok(())
                 } else {

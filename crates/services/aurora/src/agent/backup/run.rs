@@ -47,7 +47,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
                     }
                 }
             }
-            Err(e) => tracing::warn!(error = %e, "logs to archive cannot be looked for"),
+            Err(e) => tracing::warn!(error = %e, "the logs to archive cannot be listed"),
         }
         tokio::select! {
             _ = bell.changed() => {}
@@ -80,7 +80,7 @@ async fn attempt(host: Arc<AuroraHost>, resource_id: String, number: u32) {
         Ok(never) => match never {},
     };
     if matches!(error, TransferError::Overruled) {
-        tracing::info!(volume = %resource_id, number, "another one archives the log");
+        tracing::info!(volume = %resource_id, number, "another archiver has taken over the log");
     } else {
         tracing::warn!(volume = %resource_id, number, %error, "the log cannot be archived here");
     }
@@ -114,7 +114,9 @@ impl AuroraHost {
                 .await;
             match changed {
                 Ok(backup) => return backup?.archiver,
-                Err(e) => tracing::debug!(error = %e, "an attempt cannot be changed yet"),
+                Err(e) => {
+                    tracing::debug!(error = %e, "the archiver's attempt cannot be updated yet")
+                }
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }

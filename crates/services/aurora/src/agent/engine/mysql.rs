@@ -62,7 +62,7 @@ impl Member {
             paths.data().join(MADE_WITH),
             lower_case.unwrap_or(AS_WRITTEN),
         )
-        .map_err(EngineError::io("note how names of tables are kept"))?;
+        .map_err(EngineError::io("record the case setting of table names"))?;
         Ok(())
     }
 
@@ -158,7 +158,7 @@ pub(super) fn with_table_names(
         Ok(made_with) => made_with,
         // MariaDB takes either.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(parameters),
-        Err(e) => return Err(EngineError::io("read how names of tables are kept")(e)),
+        Err(e) => return Err(EngineError::io("read the case setting of table names")(e)),
     };
     let asked = parameters
         .get(LOWER_CASE)

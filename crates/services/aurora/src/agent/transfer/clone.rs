@@ -77,7 +77,7 @@ impl Filling<'_> {
         let (view, _following) = self.host.open_view_as(id, source).await?;
         view.keep_records().await;
         patiently(|| self.place_forks(source, &view, id)).await?;
-        tracing::info!(volume = %self.volume, from = %source, lsn = %view.at(), "a volume begins as another one");
+        tracing::info!(volume = %self.volume, from = %source, lsn = %view.at(), "a volume is being cloned");
         self.wait_forked().await
     }
 

@@ -23,11 +23,11 @@ pub(in crate::agent) enum TransferError {
     Read(#[from] ReadError),
     #[error("the archived log cannot be used: {0}")]
     Log(String),
-    #[error("the archive is too far behind: {0} MiB of log wait for it")]
+    #[error("the archive is too far behind: {0} MiB of log are waiting")]
     Behind(u64),
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    #[error("files on their way: {0}")]
+    #[error("temporary files of the transfer: {0}")]
     Io(#[from] std::io::Error),
     #[error("node {0} has no archive that it can use")]
     NoArchive(String),
@@ -35,6 +35,6 @@ pub(in crate::agent) enum TransferError {
     Manifest(String),
     #[error("{0}")]
     Late(&'static str),
-    #[error("another attempt goes on")]
+    #[error("another attempt has taken over")]
     Overruled,
 }

@@ -220,7 +220,7 @@ fn put_some(
 fn put_part(mut sink: PageSink, file: &Path, pages: u64) -> Result<PageSink, TransferError> {
     let mut part = PartReader::new(BufReader::new(File::open(file)?))?;
     if part.page_bytes() as usize != sink.page_bytes() {
-        let why = "its pages have another size than the volume's";
+        let why = "its page size differs from the volume's";
         return Err(TransferError::Manifest(String::from(why)));
     }
     let mut put = 0;

@@ -45,7 +45,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
                     });
                 }
             }
-            Err(e) => tracing::warn!(error = %e, "copies of volumes cannot be looked for"),
+            Err(e) => tracing::warn!(error = %e, "the volumes to copy cannot be listed"),
         }
         tokio::select! {
             _ = bell.changed() => {}
@@ -62,7 +62,7 @@ fn clear(host: &AuroraHost) {
         _ => std::fs::create_dir_all(folder),
     };
     if let Err(e) = cleared {
-        tracing::error!(folder = %folder.display(), error = %e, "no place for files on their way to the archive");
+        tracing::error!(folder = %folder.display(), error = %e, "temporary files for the archive cannot be stored");
     }
 }
 
@@ -101,7 +101,7 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
     let taken_on = loop {
         match host.take_on(&subject, run).await {
             Ok(taken_on) => break taken_on,
-            Err(e) => tracing::debug!(error = %e, "an attempt cannot be taken on yet"),
+            Err(e) => tracing::debug!(error = %e, "an attempt cannot be claimed yet"),
         }
         tokio::time::sleep(LOOK_EVERY).await;
     };
@@ -111,7 +111,11 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
     match host.copy(&subject, &work, &attempt, run).await {
         Ok(()) => tracing::info!(?subject, number, "a volume's pages are copied"),
         Err(TransferError::Overruled) => {
-            tracing::info!(?subject, number, "a copy of a volume was overruled");
+            tracing::info!(
+                ?subject,
+                number,
+                "another attempt has taken over the copy of a volume"
+            );
         }
         Err(e) => {
             tracing::warn!(?subject, number, error = %e, "a volume's pages could not be copied");
@@ -158,7 +162,7 @@ impl AuroraHost {
     /// Notes a failure, however long that takes: nobody else can say that this run goes on no more.
     async fn tell_failure(&self, subject: &Subject, run: RunOf, why: &TransferError) {
         while let Err(e) = self.note_failure(subject, run, why).await {
-            tracing::debug!(error = %e, "a failure cannot be noted yet");
+            tracing::debug!(error = %e, "a failure cannot be recorded yet");
             tokio::time::sleep(LOOK_EVERY).await;
         }
     }
