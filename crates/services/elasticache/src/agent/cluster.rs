@@ -232,7 +232,7 @@ impl Member {
             return Ok(());
         }
         Err(StepError::Host(String::from(
-            "the cluster's epoch does not rise: the replica cannot take over yet",
+            "the cluster's epoch did not increase: the replica cannot take over yet",
         )))
     }
 
@@ -310,7 +310,7 @@ impl Member {
         let Some(late) = late else {
             return Ok(());
         };
-        tracing::warn!(cache = %cache.id, shard = self.id.shard.0, to = late.to.0, "nobody took over: the primary stays");
+        tracing::warn!(cache = %cache.id, shard = self.id.shard.0, to = late.to.0, "no replica took over: the primary is unchanged");
         let change = |cache: &mut Cache| {
             if let Some(shard) = cache.topology.shards.get_mut(&self.id.shard)
                 && shard.coordinated.as_ref() == Some(late)

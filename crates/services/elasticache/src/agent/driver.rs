@@ -64,13 +64,13 @@ impl Driven for Member {
     }
 
     async fn failed(&mut self, error: StepError) {
-        tracing::warn!(member = %self.id.folder(), %error, "a step failed and is tried again");
+        tracing::warn!(member = %self.id.folder(), %error, "a step failed and will be retried");
         tell_trouble(self, &error);
     }
 
     async fn end(mut self) {
         if let Err(e) = self.end_engine().await {
-            tracing::warn!(member = %self.id.folder(), error = %e, "a member did not stop in order");
+            tracing::warn!(member = %self.id.folder(), error = %e, "a member did not stop cleanly");
         }
     }
 }

@@ -91,7 +91,7 @@ impl Member {
         }
         let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
         let message = format!(
-            "The engine of {name} does not start and is tried again: {}",
+            "The engine of {name} does not start and will be retried: {}",
             failing.why
         );
         let txn = events::tell(
@@ -145,7 +145,7 @@ pub(crate) fn in_short(error: &StepError) -> String {
             phase,
             log_tail,
         }) => format!(
-            "it does not serve after {waited_ms} ms ({phase}): {}",
+            "it is not ready after {waited_ms} ms ({phase}): {}",
             last_words(log_tail)
         ),
         other => other.to_string(),

@@ -42,7 +42,7 @@ impl Member {
                 if waited_ms <= RELEASE_MAX_MS {
                     return Ok(());
                 }
-                Err(String::from("a Sentinel does not let go of the primary"))
+                Err(String::from("a Sentinel did not release the primary"))
             }
             Some(to) => self.turn(to).await,
         };
@@ -71,7 +71,7 @@ impl Member {
             Ok::<bool, String>(replica.is_some_and(|r| r.linked))
         };
         let until = Instant::now() + HAND_OVER_MAX * 2;
-        let mut why = String::from("the replica did not come to lead in time");
+        let mut why = String::from("the replica did not become primary in time");
         let mut begun = false;
         while Instant::now() < until {
             match follows().await {
@@ -90,7 +90,7 @@ impl Member {
         }
         // An engine that gave up by itself has nothing to end, and says so. `to` has no clients yet, whatever it has become.
         if let Err(e) = client.end_hand_over().await {
-            tracing::debug!(error = %e, "no hand-over was under way any more");
+            tracing::debug!(error = %e, "the hand-over was no longer in progress");
         }
         match follows().await {
             Ok(true) => Ok(()),
@@ -113,7 +113,7 @@ impl Member {
             Err(why) if coordinated.is_test => {
                 Some(format!("Test failover could not be carried out: {why}"))
             }
-            Err(why) => Some(format!("Member {:03} did not come to lead: {why}", new.0)),
+            Err(why) => Some(format!("Member {:03} did not become primary: {why}", new.0)),
         };
         let change = |cache: &mut Cache| {
             if let Some(shard) = cache.topology.shards.get_mut(&number) {

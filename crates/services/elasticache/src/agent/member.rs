@@ -269,7 +269,7 @@ impl Member {
         if caches.iter().any(|c| self.host.has(&c.record, &self.id)) {
             return Ok(Progress::Done);
         }
-        tracing::info!(member = %self.id.folder(), "nobody wants this member: it is removed");
+        tracing::info!(member = %self.id.folder(), "this member is no longer needed: it is removed");
         self.discard().await?;
         self.forget();
         Ok(Progress::Gone)

@@ -73,13 +73,13 @@ impl Member {
         let seen_there = target.client.cluster_nodes().await?;
         let Some(there) = seen_there.iter().find(|node| node.myself && node.id == *to) else {
             return Err(StepError::Host(format!(
-                "the engine at {address} is not the one that is to get slots"
+                "the engine at {address} is not the intended target of the slots"
             )));
         };
         let heard = |node: &ClusterNode| node.id == own.id && node.config_epoch >= own.config_epoch;
         if !seen_there.iter().any(heard) {
             return Err(StepError::Host(format!(
-                "the engine at {address} has not heard of the last election here: it would lose the slots again"
+                "the engine at {address} has not seen this shard's last election: it would lose the slots again"
             )));
         }
         // One that the other engine has is empty here: it was given before the last step could be done.
@@ -209,7 +209,7 @@ impl Move<'_> {
     async fn give(&self, slots: &[u16], looked: Instant) -> Result<(), StepError> {
         if looked.elapsed() > LOOK_AGE_MAX {
             return Err(StepError::Host(format!(
-                "the look at {} slots took too long to be relied on",
+                "checking {} slots took too long: the result may be stale",
                 slots.len()
             )));
         }

@@ -101,7 +101,7 @@ impl Member {
         let archive =
             archive.ok_or_else(|| RestoreError::NoArchive(self.host.config.node.to_string()))?;
         let snapshot = self.host.catalog.read::<Snapshot>(name).await?;
-        let gone = || RestoreError::DoesNotFit(String::from("it is gone"));
+        let gone = || RestoreError::DoesNotFit(String::from("it no longer exists"));
         let snapshot = snapshot.ok_or_else(gone)?;
         let (object, bytes) = decide_source(cache, self.id.shard, &snapshot.record)
             .map_err(RestoreError::DoesNotFit)?;
@@ -111,7 +111,7 @@ impl Member {
         let info = archive.fetch_file(&object, &fetched, None).await?;
         if info.size_bytes != bytes {
             return Err(RestoreError::DoesNotFit(format!(
-                "the object `{object}` has {} bytes, the snapshot {bytes}",
+                "the object `{object}` has {} bytes, but the snapshot records {bytes}",
                 info.size_bytes
             )));
         }

@@ -15,7 +15,7 @@ use crate::agent::sentinel::run_sentinels;
 /// Drives this node's members, and its Sentinels, until `stop`, then stops the engines in order.
 pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
-        tracing::error!(error = %e, "the folder of members cannot be made");
+        tracing::error!(error = %e, "the folder for members cannot be created");
     }
     if !register(&stop, || host.register()).await {
         return;
@@ -30,7 +30,7 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Some(task) = sentinels
         && let Err(e) = task.await
     {
-        tracing::error!(error = %e, "the Sentinels' keeper did not stop in order");
+        tracing::error!(error = %e, "the Sentinels' keeper did not stop cleanly");
     }
 }
 

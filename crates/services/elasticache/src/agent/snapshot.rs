@@ -47,15 +47,15 @@ enum TakeError {
     },
     #[error("the server could not write its data to its disk")]
     NotSaved,
-    #[error("the server has not all data: it follows nobody, or has changed its role")]
+    #[error("the server's data is incomplete: it follows no primary, or its role changed")]
     NotWhole,
-    #[error("the server has started anew under the save")]
+    #[error("the server restarted during the save")]
     StartedAnew,
     #[error("the server did not save its data within {} s", .0.as_secs())]
     Late(Duration),
     #[error("no archive is configured on node {0}")]
     NoArchive(String),
-    #[error("it was given up")]
+    #[error("it was abandoned")]
     Ended,
 }
 
@@ -317,7 +317,7 @@ fn pin(rdb: &Path, link: &Path) -> Result<(), TakeError> {
     if found.is_file() {
         return Ok(());
     }
-    let other = io::Error::other("what the server wrote is no file");
+    let other = io::Error::other("the server's output is not a regular file");
     Err(io_error(doing)(other))
 }
 

@@ -96,7 +96,7 @@ impl Engines {
         let offered: Vec<&str> = self.versions(engine).collect();
         if offered.is_empty() {
             return Err(ElastiCacheError::InsufficientCapacity(format!(
-                "No host of region {} has {engine}. Install the package {} and start the zones again.",
+                "No host of region {} has {engine}. Install the package {} and restart the zones.",
                 context.region.name,
                 package(engine)
             )));
@@ -109,7 +109,7 @@ impl Engines {
             .or_else(|| offered.iter().find(stands));
         found.map(|version| (*version).to_owned()).ok_or_else(|| {
             ElastiCacheError::InvalidCombination(format!(
-                "Cannot find version {} for {engine}. Hosts of this region have: {}. `quorate engine add` brings others.",
+                "Cannot find version {} for {engine}. Hosts of this region have: {}. Add others with `quorate engine add`.",
                 asked.unwrap_or_default(),
                 offered.join(", ")
             ))

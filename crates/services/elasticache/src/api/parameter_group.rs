@@ -194,7 +194,7 @@ pub(crate) async fn reset(context: &Context<'_>) -> Result<Vec<Element>, ElastiC
     let all = context.flag("ResetAllParameters")?;
     if all != given.is_empty() {
         return Err(ElastiCacheError::InvalidCombination(String::from(
-            "Give either ResetAllParameters as true or ParameterNameValues, not both and not neither.",
+            "Specify either ResetAllParameters=true or ParameterNameValues, but not both.",
         )));
     }
     change(context, |group| {

@@ -80,7 +80,7 @@ fn plan_resharding(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     for (number, slots) in decide_slots(&has, &leaving) {
         record.topology.shards.get_mut(&number)?.slots_wanted = Some(slots);
     }
-    Some(change(world, stored, &record, &[], "slots are to move"))
+    Some(change(world, stored, &record, &[], "slots will move"))
 }
 
 /// Lets the members of shards without slots leave; then the shards go.

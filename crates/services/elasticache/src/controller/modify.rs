@@ -52,7 +52,7 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         Order::MakePrimary(number, to) => {
             let shard = record.topology.shards.get_mut(number)?;
             shard.ask_to_lead(*to, false, world.now);
-            format!("{}: {:03} is to lead", shard_name(*number), to.0)
+            format!("{}: {:03} becomes primary", shard_name(*number), to.0)
         }
         Order::TestFailover(number) if !record.settings.cluster_mode => {
             return plan_test_failover(world, stored, *number);
@@ -87,7 +87,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option
         stored,
         &record,
         &[],
-        "pending changes are made",
+        "pending changes are applied",
     ))
 }
 

@@ -28,9 +28,9 @@ pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<
             .shards
             .get_mut(number)
             .and_then(|shard| shard.members.get_mut(&lost))?;
-        let what = format!("{}/{} placed anew on {node}", shard_name(*number), lost.0);
+        let what = format!("{}/{} placed again on {node}", shard_name(*number), lost.0);
         let why = if is_leaving(world, member) {
-            "leaves the region"
+            "is leaving the region"
         } else {
             "does not answer"
         };
@@ -96,7 +96,7 @@ pub(crate) fn plan_departure(world: &World, stored: &Stored<Cache>) -> Option<Pl
     let mut record = cache.clone();
     record.orders.push(Order::MakePrimary(number, heir));
     let what = format!(
-        "{}: {:03} is to lead, as the primary's node leaves",
+        "{}: {:03} becomes primary, because the primary's node is leaving",
         shard_name(number),
         heir.0
     );

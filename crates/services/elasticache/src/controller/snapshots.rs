@@ -141,7 +141,7 @@ pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         name: name.clone(),
         member: None,
     });
-    let what = format!("{}: snapshot {name} is ordered", stored.id);
+    let what = format!("{}: snapshot {name} is requested", stored.id);
     let txn = Txn::new().replace(stored, &record).insert(&name, &snapshot);
     Some(Plan { txn, what })
 }

@@ -49,12 +49,17 @@ pub(crate) fn plan_test_failover(
     let shard = record.topology.shards.get_mut(&number)?;
     let heir = decide_heir(shard, &world.reports(&stored.record, number));
     let Some(to) = heir else {
-        let message = "Test failover could not be carried out: no replica has what the primary has";
+        let message =
+            "Test failover could not be carried out: no replica has caught up with the primary";
         return Some(change(world, stored, &record, &[message], message));
     };
     let what = if world.all_sentinels_answer() {
         shard.ask_to_lead(to, true, world.now);
-        format!("{}: {:03} is to lead, as a test", shard_name(number), to.0)
+        format!(
+            "{}: {:03} becomes primary, as a test",
+            shard_name(number),
+            to.0
+        )
     } else {
         shard.members.get_mut(&shard.primary?)?.restarts += 1;
         format!("{}: the primary restarts, as a test", shard_name(number))

@@ -221,7 +221,7 @@ async fn a_replica_whose_node_stays_away_is_placed_anew_and_a_primary_is_waited_
             .settle()
             .await
             .iter()
-            .any(|what| what.contains("anew")),
+            .any(|what| what.contains("placed again")),
         "a primary moved"
     );
     region.away.clear();
@@ -231,7 +231,7 @@ async fn a_replica_whose_node_stays_away_is_placed_anew_and_a_primary_is_waited_
             .settle()
             .await
             .iter()
-            .any(|what| what.contains("anew")),
+            .any(|what| what.contains("placed again")),
         "moved too soon"
     );
     region.away.insert(node('c'), long_ago);

@@ -28,7 +28,7 @@ enum UpkeepError {
     Catalog(#[from] CatalogError),
     #[error("no archive is configured on the node that leads the catalog")]
     NoArchive,
-    #[error("the snapshot `{0}` that it is copied from is gone")]
+    #[error("the source snapshot `{0}` no longer exists")]
     NoSource(String),
 }
 
@@ -43,7 +43,7 @@ pub async fn run_snapshot_upkeep(replica: Arc<Replica>, archive: Option<Archive>
     loop {
         bell.mark_unchanged();
         if let Err(e) = keeper.look().await {
-            tracing::debug!(error = %e, "snapshots could not be looked after");
+            tracing::debug!(error = %e, "the maintenance of snapshots failed");
         }
         tokio::select! {
             _ = bell.changed(), if keeper.failures.is_empty() => {}
@@ -182,7 +182,7 @@ impl Keeper {
         upkeep: Upkeep,
         error: &UpkeepError,
     ) -> Result<(), CatalogError> {
-        tracing::warn!(snapshot = %snapshot.id, ?upkeep, error = %error, "a snapshot could not be worked on");
+        tracing::warn!(snapshot = %snapshot.id, ?upkeep, error = %error, "a snapshot could not be processed");
         let failures = self.failures.entry(snapshot.id.clone()).or_default();
         *failures += 1;
         if upkeep != Upkeep::Copy || *failures < COPIES_MAX {

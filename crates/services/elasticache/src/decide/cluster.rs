@@ -169,7 +169,7 @@ pub fn wait_to_start(
         return None;
     }
     if shard.takeover.is_some_and(|to| to != own) {
-        return Some("another member is about to lead");
+        return Some("another member is about to become primary");
     }
     let mut others = shard.members.iter().filter(|(number, _)| **number != own);
     let electable = others.any(|(_, member)| member.state == MemberState::Running);

@@ -93,7 +93,7 @@ fn decide_attempt(
     match member {
         _ if waited_ms < RETRY_AFTER_MS * u64::from(attempts) => Ok(None),
         None if waited_ms > MEMBER_WAIT_MS => Err(failure.unwrap_or_else(|| {
-            String::from("no member that it could be taken from was there in time")
+            String::from("no member became available for the snapshot in time")
         })),
         None => Ok(None),
         Some(member) => Ok(Some(Taker {
@@ -153,7 +153,7 @@ pub fn decide_source<'a>(
     if shards != snapshot.shards.len() {
         let taken = snapshot.shards.len();
         return Err(format!(
-            "the cache has {shards} shards, the snapshot {taken}: keys are not spread anew here"
+            "the cache has {shards} shards, but the snapshot has {taken}: keys are not spread anew by a restore here"
         ));
     }
     let mut numbers = cache.topology.shards.keys();
@@ -165,7 +165,7 @@ pub fn decide_source<'a>(
     let wanted = cache.topology.shards.get(&number).map(|shard| &shard.slots);
     if shards > 1 && wanted != Some(slots) {
         return Err(format!(
-            "shard {:04} has other slots than the snapshot's",
+            "the slots of shard {:04} differ from the snapshot's",
             number.0
         ));
     }

@@ -45,7 +45,7 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
         let pause = match keeper.look_once().await {
             Ok(()) => LOOK_EVERY,
             Err(e) => {
-                tracing::warn!(error = %e, "looking after the Sentinel failed and is tried again");
+                tracing::warn!(error = %e, "supervising the Sentinel failed and will be retried");
                 tokio::select! {
                     () = tokio::time::sleep(RETRY) => continue,
                     () = stop.cancelled() => break,

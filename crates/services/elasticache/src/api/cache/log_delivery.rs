@@ -18,7 +18,7 @@ pub(super) fn change(
     let given = params.structures(list, "LogDeliveryConfigurationRequest");
     if !given.is_empty() && settings.engine == Engine::Memcached {
         return Err(ElastiCacheError::InvalidCombination(String::from(
-            "Log delivery is for redis and valkey.",
+            "Log delivery is only supported for redis and valkey.",
         )));
     }
     for asked in &given {

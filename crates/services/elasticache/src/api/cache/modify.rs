@@ -127,7 +127,7 @@ fn engine_asked(context: &Context<'_>, cache: &Cache) -> Result<Engine, ElastiCa
         return Ok(asked);
     }
     Err(ElastiCacheError::InvalidCombination(format!(
-        "A cache of engine {current} cannot become one of engine {asked}: only redis can become valkey."
+        "A cache cannot change from engine {current} to engine {asked}: only redis can become valkey."
     )))
 }
 

@@ -131,7 +131,7 @@ fn check_data_tiering(context: &Context<'_>, settings: &Settings) -> Result<(), 
         return Ok(());
     }
     Err(ElastiCacheError::InvalidCombination(format!(
-        "DataTieringEnabled must be true with node types of the r6gd family, and with these alone: {} was asked for.",
+        "DataTieringEnabled must be true for node types of the r6gd family, and false for all others. The requested node type is {}.",
         settings.node_type
     )))
 }
@@ -193,7 +193,7 @@ fn refuse_not_offered(context: &Context<'_>) -> Result<(), ElastiCacheError> {
     for (name, only) in [("NetworkType", "ipv4"), ("IpDiscovery", "ipv4")] {
         if params.text(name).is_some_and(|asked| asked != only) {
             return Err(ElastiCacheError::InvalidCombination(format!(
-                "{name} can be {only} alone: endpoints have IPv4 addresses."
+                "{name} must be {only}: endpoints have IPv4 addresses."
             )));
         }
     }

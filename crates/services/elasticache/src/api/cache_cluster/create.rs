@@ -158,8 +158,8 @@ fn refuse_encryption(context: &Context<'_>) -> Result<(), ElastiCacheError> {
     let token = context.params.text("AuthToken").is_some();
     if token || context.flag("TransitEncryptionEnabled")? {
         return Err(ElastiCacheError::InvalidCombination(String::from(
-            "A cache cluster outside a replication group has neither encryption in transit nor an AUTH token here: use \
-             CreateReplicationGroup.",
+            "A cache cluster outside a replication group supports neither encryption in transit nor an AUTH token \
+             here: use CreateReplicationGroup.",
         )));
     }
     Ok(())

@@ -50,7 +50,7 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Result<Vec<Element>, Elasti
             return Err(ElastiCacheError::InvalidState(
                 Kind::CacheCluster,
                 String::from(
-                    "Nodes of a group with cluster mode are not rebooted: test a failover.",
+                    "Nodes of a group with cluster mode cannot be rebooted: use TestFailover.",
                 ),
             ));
         }
@@ -88,7 +88,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Result<Vec<Element>, Elasti
             None => deleted(context, Kind::CacheCluster, cluster.stored).await?,
             Some(_) if context.params.text("FinalSnapshotIdentifier").is_some() => {
                 return Err(ElastiCacheError::InvalidCombination(String::from(
-                    "A replica is deleted without a final snapshot: take one with CreateSnapshot.",
+                    "A final snapshot cannot be taken when a replica is deleted: take one with CreateSnapshot.",
                 )));
             }
             Some((shard, member)) => (

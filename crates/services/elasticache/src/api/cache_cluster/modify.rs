@@ -83,7 +83,7 @@ fn change_nodes(
     }
     if wanted + remove.len() != has && (wanted < has || !remove.is_empty()) {
         return refused(format!(
-            "The cluster has {has} node(s): to have {wanted}, CacheNodeIdsToRemove must name {} node(s), and it names {}.",
+            "The cluster has {has} node(s). To reach {wanted}, CacheNodeIdsToRemove must name {} node(s), but it names {}.",
             has.saturating_sub(wanted),
             remove.len()
         ));

@@ -132,7 +132,9 @@ async fn change_groups(
         let before = groups.len();
         groups.retain(|group| !group.eq_ignore_ascii_case(name));
         if groups.len() == before {
-            return refused(&format!("User group {name} is not one of the group's."));
+            return refused(&format!(
+                "User group {name} is not associated with the replication group."
+            ));
         }
     }
     groups.extend(add);
@@ -157,7 +159,7 @@ async fn check_groups(
     let fits = group.record.engine == engine || engine == Engine::Valkey;
     if !fits {
         return refused(&format!(
-            "User group {} is of engine {}, the replication group of engine {engine}.",
+            "User group {} has engine {}, but the replication group has engine {engine}.",
             group.id, group.record.engine
         ));
     }

@@ -38,7 +38,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Result<Vec<Element>, Elasti
     };
     if engine == Engine::Memcached {
         return Err(ElastiCacheError::InvalidValue(String::from(
-            "The engine of a replication group is redis or valkey: use CreateCacheCluster for memcached.",
+            "The engine of a replication group must be redis or valkey: use CreateCacheCluster for memcached.",
         )));
     }
     let layout = Layout::read(context, source.as_ref())?;
@@ -69,7 +69,7 @@ fn transit_encryption(context: &Context<'_>) -> Result<bool, ElastiCacheError> {
         None => Ok(enabled),
         Some("required") if enabled => Ok(true),
         Some("required" | "preferred") if !enabled => Err(ElastiCacheError::InvalidCombination(
-            String::from("TransitEncryptionMode needs TransitEncryptionEnabled as true."),
+            String::from("TransitEncryptionMode requires TransitEncryptionEnabled to be true."),
         )),
         Some(mode) => Err(ElastiCacheError::InvalidCombination(format!(
             "TransitEncryptionMode {mode} is not offered here: engines listen either with TLS or without. Use required."
@@ -193,13 +193,15 @@ impl Layout {
         for (at, shard) in given.iter().enumerate() {
             if shard.text("Slots").is_some() {
                 return refused(
-                    "Slots in NodeGroupConfiguration is not offered here: they are spread evenly.",
+                    "Slots in NodeGroupConfiguration is not offered here: slots are spread evenly.",
                 );
             }
             let replicas = check::number(shard, "ReplicaCount", 0..=REPLICAS_MAX)?;
             let replicas = replicas.unwrap_or(self.replicas);
             if at > 0 && replicas != self.replicas {
-                return refused("All shards of a new group have the same number of replicas here.");
+                return refused(
+                    "All shards of a new group must have the same number of replicas here.",
+                );
             }
             self.replicas = replicas;
             let primary = shard.text("PrimaryAvailabilityZone");
@@ -254,7 +256,7 @@ fn is_cluster_mode(
     match params.text("ClusterMode") {
         Some("enabled") => Ok(true),
         Some("disabled") if by_shards || by_group => refused(
-            "ClusterMode disabled does not go with several shards or a cluster parameter group.",
+            "ClusterMode disabled cannot be combined with several shards or a cluster parameter group.",
         ),
         Some("disabled") | None => Ok(by_group || by_shards || by_source),
         Some(other) => Err(ElastiCacheError::InvalidValue(format!(
@@ -269,7 +271,7 @@ fn require_cluster_version(settings: &Settings) -> Result<(), ElastiCacheError> 
     let version = &settings.engine_version;
     if settings.cluster_mode && version_key(version) < version_key(CLUSTER_VERSION_MIN) {
         return Err(ElastiCacheError::InvalidCombination(format!(
-            "Cluster mode needs version {CLUSTER_VERSION_MIN} or newer of the engine here; this would be {version}."
+            "Cluster mode needs engine version {CLUSTER_VERSION_MIN} or newer here, but the group would have {version}."
         )));
     }
     Ok(())

@@ -51,14 +51,14 @@ fn refuse_fixed(context: &Context<'_>, cache: &Cache) -> Result<(), ElastiCacheE
     let encrypted = params.boolean("TransitEncryptionEnabled")?;
     if encrypted.is_some_and(|asked| asked != cache.settings.transit_encryption) {
         return refused(
-            "TransitEncryptionEnabled cannot be changed here: make another group from a snapshot.",
+            "TransitEncryptionEnabled cannot be changed here: create another group from a snapshot.",
         );
     }
     if params
         .text("TransitEncryptionMode")
         .is_some_and(|mode| mode != "required")
     {
-        return refused("TransitEncryptionMode can be required alone here.");
+        return refused("TransitEncryptionMode only supports the value required here.");
     }
     let mode = if cache.settings.cluster_mode {
         "enabled"
@@ -69,7 +69,7 @@ fn refuse_fixed(context: &Context<'_>, cache: &Cache) -> Result<(), ElastiCacheE
         .text("ClusterMode")
         .is_some_and(|asked| asked != mode)
     {
-        return refused("ClusterMode cannot be changed here: make another group.");
+        return refused("ClusterMode cannot be changed here: create another group.");
     }
     Ok(())
 }
@@ -115,7 +115,7 @@ fn make_primary(
     let member = cluster.member.filter(|_| cluster.stored.id == stored.id);
     let Some((shard, member)) = member else {
         return Err(ElastiCacheError::InvalidValue(format!(
-            "Cache cluster {name} is no member of replication group {}.",
+            "Cache cluster {name} is not a member of replication group {}.",
             stored.id
         )));
     };

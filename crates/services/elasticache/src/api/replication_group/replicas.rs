@@ -106,13 +106,13 @@ pub(crate) async fn add_replica(
         let shard = ShardNumber(1);
         if cache.settings.cluster_mode {
             return Err(ElastiCacheError::InvalidCombination(String::from(
-                "A replica cannot be created into a group with cluster mode: use IncreaseReplicaCount.",
+                "A replica cannot be added this way to a group with cluster mode: use IncreaseReplicaCount.",
             )));
         }
         let has = replicas_of(&cache, shard);
         if i64::from(has) >= REPLICAS_MAX {
             return Err(ElastiCacheError::NodeQuota(format!(
-                "Replication group {} has {REPLICAS_MAX} replicas, and can have no more.",
+                "Replication group {} already has the maximum of {REPLICAS_MAX} replicas.",
                 stored.id
             )));
         }
@@ -232,7 +232,7 @@ fn named_members(
         });
         let Some((shard, member)) = replica else {
             return Err(ElastiCacheError::InvalidValue(format!(
-                "Cache cluster {name} is no read replica of replication group {}.",
+                "Cache cluster {name} is not a read replica of replication group {}.",
                 stored.id
             )));
         };

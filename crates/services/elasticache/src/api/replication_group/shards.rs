@@ -32,7 +32,7 @@ pub(crate) async fn reshard(context: &Context<'_>) -> Result<Vec<Element>, Elast
         let stored = caches.group(name)?;
         if !stored.record.settings.cluster_mode {
             return Err(ElastiCacheError::InvalidCombination(format!(
-                "Replication group {} has no cluster mode: its one shard can be neither split nor joined.",
+                "Replication group {} has cluster mode disabled: its number of shards cannot be changed.",
                 stored.id
             )));
         }
@@ -97,7 +97,7 @@ fn remove_shards(
 ) -> Result<(), ElastiCacheError> {
     if count == 0 {
         return Err(ElastiCacheError::NoOperation(String::from(
-            "The group has as many shards as asked for.",
+            "The group already has as many shards as requested.",
         )));
     }
     let named = |name: &str, item: &str| -> Result<Option<Vec<ShardNumber>>, ElastiCacheError> {
@@ -124,7 +124,7 @@ fn remove_shards(
     };
     if going.len() != count {
         return Err(ElastiCacheError::InvalidCombination(format!(
-            "{} shard(s) would go where {count} must.",
+            "The request removes {} shard(s), but it must remove {count}.",
             going.len()
         )));
     }

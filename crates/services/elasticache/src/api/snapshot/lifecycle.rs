@@ -80,7 +80,7 @@ pub(crate) async fn intent(
     ) {
         return Err(ElastiCacheError::InvalidState(
             kind,
-            format!("Cache {} has nothing to take a snapshot of yet.", stored.id),
+            format!("Cache {} has no data for a snapshot yet.", stored.id),
         ));
     }
     let id = free_name(context, "SnapshotName", name).await?;

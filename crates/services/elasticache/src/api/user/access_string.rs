@@ -72,7 +72,7 @@ pub(super) fn check(text: &str) -> Result<String, ElastiCacheError> {
         }
         let empty_bracket = inner.is_empty() && inner.len() != word.len();
         if depth > 1 || !(empty_bracket || is_rule(inner, depth > 0)) {
-            return invalid(format!("'{word}' is no rule"));
+            return invalid(format!("'{word}' is not a valid rule"));
         }
         if closes {
             depth -= 1;

@@ -35,7 +35,7 @@ pub(super) fn read(context: &Context<'_>) -> Result<Option<Vec<TokenHash>>, Elas
     };
     if none_needed {
         if !passwords.is_empty() {
-            return refused("A user that needs no password has no passwords.");
+            return refused("Passwords cannot be specified for a user that requires no password.");
         }
         return Ok(Some(Vec::new()));
     }

@@ -23,7 +23,7 @@ pub(crate) async fn create_group(context: &Context<'_>) -> Result<Vec<Element>, 
     let engine = engines::engine(params.required("Engine")?)?;
     if engine == Engine::Memcached {
         return Err(ElastiCacheError::InvalidValue(String::from(
-            "User groups are of engine redis or valkey: memcached has none.",
+            "The engine of a user group must be redis or valkey: memcached has no user groups.",
         )));
     }
     let group = UserGroup {
@@ -87,7 +87,7 @@ pub(crate) async fn modify_group(context: &Context<'_>) -> Result<Vec<Element>, 
         for user in &add {
             if group.users.contains(user) {
                 return Err(ElastiCacheError::InvalidValue(format!(
-                    "User {user} is in user group {} already.",
+                    "User {user} is already in user group {}.",
                     stored.id
                 )));
             }
@@ -159,7 +159,7 @@ async fn hold_users(context: &Context<'_>, group: &UserGroup) -> Result<Txn, Ela
         };
         if !names.insert(name.clone()) {
             return Err(ElastiCacheError::DuplicateUserName(format!(
-                "Two users of a user group cannot have one user name: {name}."
+                "Two users of a user group cannot have the same user name: {name}."
             )));
         }
     }

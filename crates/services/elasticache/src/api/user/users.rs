@@ -24,7 +24,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Result<Vec<Element>, Elasti
     let engine = engines::engine(params.required("Engine")?)?;
     if engine == Engine::Memcached {
         return Err(ElastiCacheError::InvalidValue(String::from(
-            "Users are of engine redis or valkey: memcached has none.",
+            "The engine of a user must be redis or valkey: memcached has no users.",
         )));
     }
     let passwords = authentication::read(context)?.ok_or_else(|| {

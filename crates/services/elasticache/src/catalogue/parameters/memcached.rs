@@ -14,7 +14,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: RequiresReboot,
         since: "1.4",
-        description: "Connections that wait to be taken.",
+        description: "Length of the queue of connections that wait to be accepted.",
     },
     Parameter {
         name: "binding_protocol",
@@ -41,7 +41,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: RequiresReboot,
         since: "1.4",
-        description: "Least bytes for key, value and flags of an item.",
+        description: "Minimum bytes for the key, value and flags of an item.",
     },
     Parameter {
         name: "chunk_size_growth_factor",
@@ -68,7 +68,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: RequiresReboot,
         since: "1.4",
-        description: "Whether a full cache refuses rather than evicts.",
+        description: "Whether a full cache returns errors instead of evicting items.",
     },
     Parameter {
         name: "hash_algorithm",
@@ -77,7 +77,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: RequiresReboot,
         since: "1.4",
-        description: "The hash of keys.",
+        description: "The hash algorithm for keys.",
     },
     Parameter {
         name: "hashpower_init",
@@ -86,7 +86,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: RequiresReboot,
         since: "1.4",
-        description: "First size of the hash table, as a power of two.",
+        description: "Initial size of the hash table, as a power of two.",
     },
     Parameter {
         name: "idle_timeout",
@@ -95,7 +95,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: RequiresReboot,
         since: "1.4",
-        description: "Seconds after which an idle client is cut; 0 for never.",
+        description: "Seconds after which an idle client is disconnected; 0 for never.",
     },
     Parameter {
         name: "large_memory_pages",
@@ -104,7 +104,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: RequiresReboot,
         since: "1.4",
-        description: "Whether large pages are asked for.",
+        description: "Whether large memory pages are requested.",
     },
     Parameter {
         name: "lock_down_paged_memory",
@@ -140,7 +140,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: RequiresReboot,
         since: "1.4",
-        description: "Mebibytes; by node type.",
+        description: "Memory for items, in mebibytes; depends on the node type.",
     },
     Parameter {
         name: "max_item_size",
@@ -158,7 +158,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: RequiresReboot,
         since: "1.4",
-        description: "Clients at a time.",
+        description: "Maximum number of simultaneous clients.",
     },
     Parameter {
         name: "maxconns_fast",
@@ -176,7 +176,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: RequiresReboot,
         since: "1.4",
-        description: "Mebibytes that are not for items.",
+        description: "Mebibytes reserved for uses other than items.",
     },
     Parameter {
         name: "num_threads",
@@ -185,7 +185,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: RequiresReboot,
         since: "1.4",
-        description: "Threads; by node type.",
+        description: "Number of threads; depends on the node type.",
     },
     Parameter {
         name: "requests_per_event",
@@ -239,7 +239,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: RequiresReboot,
         since: "1.4",
-        description: "Kibibytes that wait for each watcher.",
+        description: "Size of each watcher's log buffer, in kibibytes.",
     },
     Parameter {
         name: "worker_logbuf_size",

@@ -61,7 +61,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Fields of large values that are looked at at once.",
+        description: "Fields of a large value that defragmentation processes at once.",
     },
     Parameter {
         name: "active-defrag-threshold-lower",
@@ -124,7 +124,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Bytes waiting for a client at which it is cut; 0 for no limit.",
+        description: "Output buffer size, in bytes, at which a client is disconnected; 0 for no limit.",
     },
     Parameter {
         name: "client-output-buffer-limit-normal-soft-limit",
@@ -133,7 +133,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Bytes waiting for a client at which it is cut after the soft seconds.",
+        description: "Output buffer size, in bytes, at which a client is disconnected after the soft seconds.",
     },
     Parameter {
         name: "client-output-buffer-limit-normal-soft-seconds",
@@ -142,7 +142,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Seconds above the soft limit after which a client is cut.",
+        description: "Seconds above the soft limit after which a client is disconnected.",
     },
     Parameter {
         name: "client-output-buffer-limit-pubsub-hard-limit",
@@ -151,7 +151,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Bytes waiting for a subscriber at which it is cut.",
+        description: "Output buffer size, in bytes, at which a subscriber is disconnected.",
     },
     Parameter {
         name: "client-output-buffer-limit-pubsub-soft-limit",
@@ -160,7 +160,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Bytes waiting for a subscriber at which it is cut after the soft seconds.",
+        description: "Output buffer size, in bytes, at which a subscriber is disconnected after the soft seconds.",
     },
     Parameter {
         name: "client-output-buffer-limit-pubsub-soft-seconds",
@@ -169,7 +169,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Seconds above the soft limit after which a subscriber is cut.",
+        description: "Seconds above the soft limit after which a subscriber is disconnected.",
     },
     Parameter {
         name: "client-query-buffer-limit",
@@ -178,7 +178,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Bytes of one command that is being read.",
+        description: "Maximum size of a client's query buffer, in bytes.",
     },
     Parameter {
         name: "close-on-replica-write",
@@ -187,7 +187,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: Immediate,
         since: "6.0",
-        description: "Whether clients that write to a replica are cut.",
+        description: "Whether clients that write to a replica are disconnected.",
     },
     Parameter {
         name: "cluster-allow-pubsubshard-when-down",
@@ -385,7 +385,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: Immediate,
         since: "6.0",
-        description: "Clients at a time; by node type.",
+        description: "Maximum number of simultaneous clients; depends on the node type.",
     },
     Parameter {
         name: "maxmemory",
@@ -394,7 +394,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: Immediate,
         since: "6.0",
-        description: "Bytes for data; by node type, less what is reserved.",
+        description: "Bytes for data: the node type's memory minus the reserved memory.",
     },
     Parameter {
         name: "maxmemory-clients",
@@ -412,7 +412,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "What goes when memory is full.",
+        description: "The eviction policy when memory is full.",
     },
     Parameter {
         name: "maxmemory-samples",
@@ -421,7 +421,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Keys that are looked at to choose the one that goes.",
+        description: "Keys that are sampled to choose one to evict.",
     },
     Parameter {
         name: "min-replicas-max-lag",
@@ -439,7 +439,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Replicas without which the primary takes no writes.",
+        description: "Minimum number of replicas that the primary needs to accept writes.",
     },
     Parameter {
         name: "notify-keyspace-events",
@@ -448,7 +448,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Events of keys that are published.",
+        description: "The keyspace events that are published.",
     },
     Parameter {
         name: "proto-max-bulk-len",
@@ -466,7 +466,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Bytes of writes that are kept for replicas that come back.",
+        description: "Size of the replication backlog for replicas that reconnect, in bytes.",
     },
     Parameter {
         name: "repl-backlog-ttl",
@@ -484,7 +484,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: false,
         change: Immediate,
         since: "6.0",
-        description: "Seconds of silence after which a replication link is given up.",
+        description: "Seconds of silence after which a replication link is closed.",
     },
     Parameter {
         name: "reserved-memory-percent",
@@ -493,7 +493,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Share of memory, in percent, that is not for data.",
+        description: "Share of memory, in percent, that is reserved for uses other than data.",
     },
     Parameter {
         name: "set-max-intset-entries",
@@ -511,7 +511,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Microseconds from which a command is in the slow log.",
+        description: "Microseconds above which a command is written to the slow log.",
     },
     Parameter {
         name: "slowlog-max-len",
@@ -556,7 +556,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Seconds after which an idle client is cut; 0 for never.",
+        description: "Seconds after which an idle client is disconnected; 0 for never.",
     },
     Parameter {
         name: "tracking-table-max-keys",
@@ -565,7 +565,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         modifiable: true,
         change: Immediate,
         since: "6.0",
-        description: "Keys that are tracked for caches of clients.",
+        description: "Maximum number of keys that are tracked for client-side caching.",
     },
     Parameter {
         name: "zset-max-listpack-entries",

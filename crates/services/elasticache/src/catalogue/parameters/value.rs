@@ -10,7 +10,7 @@ impl Parameter {
     pub fn check(&self, value: &str) -> Result<(), String> {
         if !self.modifiable {
             return Err(format!(
-                "The parameter {} cannot be modified: its value follows from the cache.",
+                "The parameter {} cannot be modified: the cache's configuration determines its value.",
                 self.name
             ));
         }
