@@ -44,7 +44,7 @@ impl Service for DefaultKeyService {
             Some(key) => (StatusCode::OK, key),
             None => {
                 let why =
-                    format!("Quorate has no KMS. It answers DescribeKey for {DEFAULT_KEY} alone.");
+                    format!("Quorate has no KMS. It answers DescribeKey only for {DEFAULT_KEY}.");
                 (
                     StatusCode::BAD_REQUEST,
                     json!({ "__type": "UnsupportedOperationException", "message": why }),

@@ -20,11 +20,11 @@ pub(super) enum JobError {
     Io(#[from] std::io::Error),
     #[error("the node that leads the catalog has no archive")]
     NoArchive,
-    #[error("the backup does not have that moment")]
+    #[error("the backup does not cover that point in time")]
     NotCovered,
-    #[error("the table does not take an item of the backup: {0}")]
+    #[error("the table rejects an item of the backup: {0}")]
     Refused(String),
-    #[error("somebody else has changed the backup")]
+    #[error("the backup was changed concurrently")]
     Overtaken,
 }
 

@@ -66,7 +66,7 @@ impl FileReader {
         let mut magic = [0; MAGIC.len()];
         from.read_exact(&mut magic)?;
         if magic != MAGIC {
-            return Err(io::Error::other(format!("{name} is of an unknown version")).into());
+            return Err(io::Error::other(format!("{name} has an unknown version")).into());
         }
         Ok(FileReader {
             end: frame(&mut from)?,

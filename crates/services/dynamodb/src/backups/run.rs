@@ -51,7 +51,7 @@ impl Job {
             if let Some(Err(error)) =
                 Handle::current().block_on(stop.run_until_cancelled(self.step(&site)))
             {
-                tracing::warn!(job = ?self, %error, "a job of a table's backups is tried again");
+                tracing::warn!(job = ?self, %error, "a backup job of a table will be retried");
             }
         });
         Step {
@@ -123,7 +123,7 @@ impl Records {
 pub async fn run_backups(voter: Arc<Replica>, site: Site) {
     match tokio::fs::remove_dir_all(&site.scratch).await {
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            tracing::warn!(%error, "files of earlier backups stay")
+            tracing::warn!(%error, "temporary files of earlier backups could not be removed")
         }
         _ => {}
     }

@@ -130,7 +130,7 @@ impl TableController {
             under_way += usize::from(stored.record.moving.is_none());
             let what = match &moving {
                 Some(moving) => {
-                    format!("the replica of {} goes to {}", moving.leaves, moving.joins)
+                    format!("the replica of {} moves to {}", moving.leaves, moving.joins)
                 }
                 None => String::from("a replica stays where it is"),
             };

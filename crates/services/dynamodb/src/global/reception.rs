@@ -88,7 +88,7 @@ impl Region {
             .map_err(Trouble::unavailable)
             .and_then(|standing| standing);
         let standing = standing.inspect_err(
-            |error| tracing::debug!(table = own.id, %error, "a visitor hears no standing"),
+            |error| tracing::debug!(table = own.id, %error, "the state of a global table's replica could not be fetched"),
         );
         Ok(Some((AsJson(global.clone()), standing.ok())))
     }

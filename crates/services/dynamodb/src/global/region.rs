@@ -20,7 +20,7 @@ pub struct Region {
 }
 
 pub(super) fn no_member() -> Trouble {
-    Trouble::unavailable("the table is no replica of that global table")
+    Trouble::unavailable("the table is not a replica of that global table")
 }
 
 impl Global {

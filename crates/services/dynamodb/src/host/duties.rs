@@ -153,7 +153,7 @@ impl Duties {
             let (reach, bell) = (self.reach.clone(), self.bell.clone());
             tokio::spawn(async move {
                 if let Err(e) = work.carry_out(&reach, &replica).await {
-                    tracing::debug!(partition = %replica.number, error = %e, "a duty is put off");
+                    tracing::debug!(partition = %replica.number, error = %e, "a background task is postponed");
                 }
                 replica.busy.store(false, Ordering::Release);
                 bell.notify_one();
@@ -175,7 +175,7 @@ impl Duties {
                 Ok(true) => bell.notify_one(),
                 Ok(false) => {}
                 Err(e) => {
-                    tracing::debug!(partition = %replica.number, error = %e, "a move is put off");
+                    tracing::debug!(partition = %replica.number, error = %e, "a move is postponed");
                 }
             }
         });

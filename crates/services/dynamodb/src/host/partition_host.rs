@@ -154,7 +154,9 @@ impl PartitionHost {
         if matches!(question.op, Op::Load(_)) {
             let is_filled = Box::pin(self.is_being_filled(question.partition)).await;
             if !is_filled.map_err(|e| Refusal::Unavailable(e.to_string()))? {
-                return Err(Refusal::Invalid(String::from("the table has its items")));
+                return Err(Refusal::Invalid(String::from(
+                    "the table is no longer being filled",
+                )));
             }
         }
         if replica.needs_seat(&question.op).await? {
@@ -241,7 +243,7 @@ impl PartitionHost {
         loop {
             bell.mark_unchanged();
             if let Err(e) = self.look(&mut known).await {
-                tracing::warn!(error = %e, "partitions could not be brought up as the catalog says");
+                tracing::warn!(error = %e, "the partitions that the catalog assigns could not be started");
             }
             duties.look(&known);
             tokio::select! {

@@ -43,7 +43,7 @@ impl<A> Settling<A> {
         let unknown = |why: &str| Refusal::Unknown(why.to_owned());
         match tokio::time::timeout(QUORUM_TIMEOUT, self.told).await {
             Ok(Ok(settled)) => Ok((settled?, self.answer)),
-            Ok(Err(_)) => Err(unknown("the node stops")),
+            Ok(Err(_)) => Err(unknown("the node is stopping")),
             Err(_) => Err(unknown("no quorum answered in time")),
         }
     }

@@ -75,7 +75,7 @@ pub(crate) async fn until_led(reach: &Reach, right: PartitionNumber, heir: NodeI
     if let Some(replica) = reach.replicas.get(right)
         && let Err(e) = replica.group.elect(OWN_TIMEOUT).await
     {
-        tracing::debug!(partition = %right, error = %e, "the right half of a split is not led yet");
+        tracing::debug!(partition = %right, error = %e, "the right half of a split has no leader yet");
     }
     reach.own.clone()
 }

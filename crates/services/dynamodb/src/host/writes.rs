@@ -87,7 +87,7 @@ impl Replica {
             }
         }
         Err(Refusal::Unavailable(String::from(
-            "leadership or indexes changed while the write was made",
+            "leadership or indexes changed during the write",
         )))
     }
 

@@ -55,7 +55,9 @@ pub enum RouteError {
 
 impl RouteError {
     pub(crate) fn unexpected() -> RouteError {
-        RouteError::Unknown(String::from("a partition answered another question"))
+        RouteError::Unknown(String::from(
+            "a partition's answer does not match the request",
+        ))
     }
 }
 
@@ -368,7 +370,7 @@ fn note_refusal(
     match refusal {
         Refusal::NotLeader(Some(node)) if route.replicas[asked].node != node => {
             route.believe(&node);
-            Ok(format!("{node} is said to lead"))
+            Ok(format!("{node} is reported as the leader"))
         }
         Refusal::NotLeader(_) => {
             route.doubt(asked);

@@ -154,7 +154,7 @@ async fn fetch_all(
     }
     while let Some(joined) = under_way.join_next().await {
         let (at, place, admitted, answer) =
-            joined.map_err(|_| ApiError::internal("A read of the batch stopped"))?;
+            joined.map_err(|_| ApiError::internal("A read in the batch was interrupted"))?;
         let found = answer.map(|answer| match answer {
             Answer::Item { item, bytes, .. } => (item, bytes),
             _ => (None, 0),

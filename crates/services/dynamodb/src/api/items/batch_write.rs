@@ -147,7 +147,7 @@ async fn write_all(
     }
     while let Some(joined) = under_way.join_next().await {
         let (one, admitted, answer) =
-            joined.map_err(|_| ApiError::internal("A write of the batch stopped"))?;
+            joined.map_err(|_| ApiError::internal("A write in the batch was interrupted"))?;
         let part = &mut parts[one.table];
         match answer {
             Ok(Answer::Wrote(answer)) => {

@@ -152,7 +152,7 @@ async fn decide(
         Ok(Answer::Decided(Decision::Commit { .. })) => {}
         Ok(_) => {
             finish_all(calls, txn, &parts, Decision::Abort).await;
-            return Ok(Tried::Again(String::from("the transaction was given up")));
+            return Ok(Tried::Again(String::from("the transaction was abandoned")));
         }
         // It may be decided: the partitions will find out.
         Err(e) => return Err(ApiError::internal(e.to_string())),
@@ -170,7 +170,7 @@ async fn decide(
             };
             // A decision that stays costs a row and nothing else.
             if let Err(e) = calls.write(&ledger::position(&id).into(), op).await {
-                tracing::debug!(error = %e, "a carried out decision stays in the ledger");
+                tracing::debug!(error = %e, "a completed decision could not be removed from the ledger");
             }
         });
     }

@@ -219,7 +219,7 @@ async fn read_all(context: &Context<'_>, wanted: &[Wanted]) -> Result<Vec<Found>
     let mut found: Vec<Option<Found>> = vec![None; wanted.len()];
     while let Some(joined) = under_way.join_next().await {
         let (place, answer) =
-            joined.map_err(|_| ApiError::internal("A read of the transaction stopped"))?;
+            joined.map_err(|_| ApiError::internal("A read in the transaction was interrupted"))?;
         let Answer::Item {
             item,
             bytes,

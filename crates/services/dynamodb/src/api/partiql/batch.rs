@@ -315,7 +315,8 @@ fn finish(
     ready: Ready,
     answer: Option<Result<Answer, RouteError>>,
 ) -> Result<(Option<Value>, Consumed), ApiError> {
-    let answer = answer.ok_or_else(|| ApiError::internal("A statement of the batch stopped"))??;
+    let answer =
+        answer.ok_or_else(|| ApiError::internal("A statement in the batch was interrupted"))??;
     match (ready, answer) {
         (
             Ready::Read {

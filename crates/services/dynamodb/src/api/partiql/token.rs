@@ -68,8 +68,7 @@ impl Tokens {
     /// # Errors
     /// `ValidationException` when it is none.
     pub(super) fn read(&self, token: &str) -> Result<Place, ApiError> {
-        let invalid =
-            || ApiError::validation("The NextToken is not one that a statement has returned");
+        let invalid = || ApiError::validation("The NextToken was not returned by a statement");
         let bytes = STANDARD.decode(token).map_err(|_| invalid())?;
         let (digest, body) = bytes.split_at_checked(DIGEST_BYTES).ok_or_else(invalid)?;
         let written: Written = serde_json::from_slice(body).map_err(|_| invalid())?;

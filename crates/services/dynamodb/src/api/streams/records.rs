@@ -30,7 +30,7 @@ fn no_shard() -> ApiError {
 }
 
 fn outside() -> ApiError {
-    ApiError::validation("Invalid SequenceNumber: it is not one of this shard")
+    ApiError::validation("Invalid SequenceNumber: it does not belong to this shard")
 }
 
 pub(super) async fn iterator(

@@ -87,7 +87,8 @@ fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMill
             ))
         }
         _ => Err(ApiError::invalid(
-            "An INCREMENTAL_EXPORT, and no other, takes an IncrementalExportSpecification in place of an ExportTime",
+            "IncrementalExportSpecification is required for an INCREMENTAL_EXPORT and not allowed otherwise. An \
+             INCREMENTAL_EXPORT takes no ExportTime",
         )),
     }
 }

@@ -74,7 +74,7 @@ fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
         ("CSV", csv) => csv.unwrap_or_default(),
         (_, Some(_)) => {
             return Err(ApiError::invalid(
-                "InputFormatOptions are for the InputFormat CSV alone",
+                "InputFormatOptions can only be specified when InputFormat is CSV",
             ));
         }
         ("ION", None) => return Ok(Format::Typed(Encoding::Ion)),
@@ -94,7 +94,7 @@ fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
         .is_some_and(|names| !(1..=HEADER_BYTES_MAX).contains(&names.join(",").len()))
     {
         return Err(ApiError::invalid(
-            "HeaderList must name a column, and have 64 KB at most",
+            "HeaderList must name at least one column and must not exceed 64 KB",
         ));
     }
     Ok(Format::Csv { delimiter, header })
