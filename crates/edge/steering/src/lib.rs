@@ -94,7 +94,7 @@ impl Steering {
         match client.read(&mut [0]) {
             Err(error) if error.kind() == ErrorKind::ConnectionReset => Ok(()),
             other => Err(io::Error::other(format!(
-                "a connection that was cut goes on: {other:?}"
+                "a connection that was cut is still open: {other:?}"
             ))),
         }
     }

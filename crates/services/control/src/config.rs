@@ -49,7 +49,7 @@ impl LeaseConfig {
     pub fn validate(&self) -> Result<(), String> {
         if self.lease_ms < 500 {
             return Err(format!(
-                "lease_ms is {}: below 500 every hiccup is a failover",
+                "lease_ms is {}: it must be at least 500, or every short pause causes a failover",
                 self.lease_ms
             ));
         }

@@ -94,7 +94,9 @@ pub async fn watch_deaths(replica: Arc<Replica>, caller: Arc<Caller>, on_end: On
                     });
                 }
             }
-            Err(error) => tracing::error!(%error, "nodes are watched as before"),
+            Err(error) => {
+                tracing::error!(%error, "the list of nodes cannot be read: the watched nodes stay the same")
+            }
         }
         if bell.changed().await.is_err() {
             return;

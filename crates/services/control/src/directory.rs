@@ -20,7 +20,7 @@ pub async fn follow_directory(view: View, known: KnownDirectory) {
         match view.read::<Directory>(DIRECTORY_ID) {
             Ok(Some(stored)) => {
                 if let Err(e) = known.learn(&stored.record) {
-                    tracing::error!(error = %e, "the region's directory cannot be kept on disk");
+                    tracing::error!(error = %e, "the region's directory cannot be saved to disk");
                 }
             }
             Ok(None) => {}

@@ -129,7 +129,7 @@ pub async fn drive_all<K, D>(
     }
     for (member, task) in driving {
         if let Err(e) = task.await {
-            tracing::error!(?member, error = %e, "a driver did not stop in order");
+            tracing::error!(?member, error = %e, "a driver did not stop cleanly");
         }
     }
 }

@@ -45,7 +45,7 @@ pub enum LinkError {
     #[error("there is no link to {0}")]
     Missing(RegionName),
     /// It is not to be waited for.
-    #[error("{0} was given up")]
+    #[error("{0} was unlinked")]
     GivenUp(RegionName),
     /// Somebody has cut the way.
     #[error("the link to {0} is cut")]
@@ -189,7 +189,7 @@ impl Links {
                 .neighbour()
                 .map(|from| (links.link(from), handle(from.clone(), question)));
             async move {
-                let (back, answer) = begun.ok_or("only other regions ask this")?;
+                let (back, answer) = begun.ok_or("only other regions may send this request")?;
                 let back = back.map_err(|error| error.to_string())?;
                 // The caller waits the delay out, so that it does not count against its time limit.
                 Ok((back.map_or(0, |link| link.record.delay_ms), answer.await))
@@ -227,7 +227,7 @@ impl Links {
                         .call::<_, ()>(&node, record.address, SEEN, &revision, ANSWER_TIMEOUT)
                         .await
                 {
-                    tracing::debug!(%error, "a node learns of the link when it is back");
+                    tracing::debug!(%error, "a node could not be told about the link: it finds out when it is back");
                 }
             });
         }

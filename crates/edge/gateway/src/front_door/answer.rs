@@ -110,7 +110,7 @@ pub(crate) fn too_many_connections() -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::SERVICE_UNAVAILABLE,
         code: "ServiceUnavailable",
-        message: String::from("Too many connections have requests under way; try again."),
+        message: String::from("Too many connections have requests in progress; try again."),
     }
 }
 

@@ -109,7 +109,7 @@ impl FrontDoor {
             match accepted {
                 Ok((stream, peer)) => {
                     let Some(seat) = places.take(peer.ip()) else {
-                        tracing::debug!(%peer, "a connection is refused: all places have requests under way");
+                        tracing::debug!(%peer, "a connection was refused: every connection slot has a request in progress");
                         if let Ok(held) = Arc::clone(&refusals).try_acquire_owned() {
                             connections.spawn(async move {
                                 refuse(stream, &answer::too_many_connections()).await;
@@ -143,7 +143,7 @@ impl FrontDoor {
         {
             tracing::warn!(
                 left = connections.len(),
-                "front door stopped with requests under way"
+                "the front door stopped with requests in progress"
             );
         }
     }

@@ -62,7 +62,7 @@ impl Check {
         let kept = self.keep();
         let trouble = kept.as_ref().err().map(ToString::to_string);
         if let Some(why) = trouble.as_ref().filter(|_| trouble != self.trouble) {
-            tracing::warn!(why, "the names of endpoints are not kept for this host");
+            tracing::warn!(why, "the endpoint names cannot be updated on this host");
         }
         self.trouble = trouble;
         if matches!(kept, Ok(false)) {
@@ -101,7 +101,7 @@ fn tell(names: &Names, found: bool) {
     if names.relay.tell_names(found) != found {
         tracing::info!(
             found,
-            "whether this host finds the names of endpoints has changed"
+            "this host's ability to resolve endpoint names has changed"
         );
     }
 }

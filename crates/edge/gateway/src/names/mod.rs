@@ -56,7 +56,7 @@ pub async fn start(
     let first = tokio::time::timeout(FIRST_LOOK, check.look()).await;
     tracing::debug!(
         in_time = first.is_ok(),
-        "looked whether this host finds the names of endpoints"
+        "checked whether this host resolves endpoint names"
     );
     tokio::spawn(check.watch(stop.clone()));
     listens

@@ -45,11 +45,11 @@ async fn answer_datagrams(names: &Names, socket: UdpSocket) {
                 if let Some(response) = answer(names, &request[..length])
                     && let Err(error) = socket.send_to(&response, from).await
                 {
-                    tracing::debug!(%from, %error, "an answer to a question for a name was not sent");
+                    tracing::debug!(%from, %error, "a DNS answer could not be sent");
                 }
             }
             // As when somebody who asked before has gone.
-            Err(error) => tracing::debug!(%error, "a question for a name was not received"),
+            Err(error) => tracing::debug!(%error, "a DNS query could not be received"),
         }
     }
 }
@@ -67,12 +67,12 @@ async fn answer_streams(names: &Arc<Names>, listener: TcpListener) {
                 tokio::spawn(async move {
                     let _place = place;
                     if let Err(error) = answer_stream(&names, stream).await {
-                        tracing::debug!(%error, "a connection for names ended");
+                        tracing::debug!(%error, "a DNS connection ended");
                     }
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "the server for names could not accept");
+                tracing::warn!(%error, "the DNS server could not accept a connection");
                 tokio::time::sleep(IDLE / 100).await;
             }
         }

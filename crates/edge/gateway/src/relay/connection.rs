@@ -202,7 +202,7 @@ fn hand_on_cancel(line: &Arc<Line>, packet: &[u8]) {
         shared.control.spawn(async move {
             let delivery = handler.deliver(&line.id, &line.region, target, packet);
             if timeout(limit, delivery).await.is_err() {
-                tracing::warn!(endpoint = %line.id, "a cancel request could not be handed on in time");
+                tracing::warn!(endpoint = %line.id, "a cancel request could not be forwarded in time");
             }
         });
     }

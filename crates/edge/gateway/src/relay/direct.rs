@@ -167,7 +167,7 @@ impl Leader<'_> {
                 }
             }
             Err(error) => {
-                tracing::error!(endpoint = %line.id, %at, %error, "direct connections may go on");
+                tracing::error!(endpoint = %line.id, %at, %error, "direct connections may still be open");
             }
         }
     }

@@ -118,7 +118,7 @@ impl Relay {
                 match view.list::<Endpoint>() {
                     Ok(endpoints) => shared.apply(&region, endpoints),
                     Err(error) => {
-                        tracing::error!(%region, %error, "endpoints stay as they are");
+                        tracing::error!(%region, %error, "the endpoints cannot be read: they stay unchanged");
                     }
                 }
                 tokio::select! {

@@ -58,7 +58,7 @@ async fn take_all(line: &Arc<Line>, listener: &TcpListener) {
                 }
             }
             Err(error) => {
-                tracing::warn!(endpoint = %line.id, %error, "an endpoint could not accept");
+                tracing::warn!(endpoint = %line.id, %error, "an endpoint could not accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -80,15 +80,15 @@ async fn bind_at_last(line: &Line) -> TcpListener {
             // A renamed endpoint's port is free again a moment after its first try.
             Err(error) if tries != TRIES_BEFORE_TOLD => {
                 tries = tries.saturating_add(1);
-                tracing::debug!(endpoint = %line.id, at = %line.at, %error, "address still taken");
+                tracing::debug!(endpoint = %line.id, at = %line.at, %error, "the address is still in use");
             }
             Err(error) => {
                 tries += 1;
                 let why = if error.kind() == io::ErrorKind::AddrNotAvailable {
-                    "this host does not have an endpoint's address: the gateway of the host that has it serves it"
+                    "this host does not have an endpoint's address: the gateway on the host with that address serves it"
                 } else {
-                    "an endpoint's port cannot be bound: its database is out of reach until the program that holds the \
-                     port ends"
+                    "an endpoint's port cannot be bound: its database is unreachable until the program that holds the \
+                     port exits"
                 };
                 let address = line.at.on(config.address);
                 tracing::error!(endpoint = %line.id, region = %line.region, %address, %error, "{why}");

@@ -55,7 +55,7 @@ async fn ask(
             let mut asked = asked.lock().expect("no holder of the lock panics");
             asked.extend(new.drain(..));
             if asked.len() > ASKED_MAX {
-                return Err(io::Error::other("too many questions without an answer"));
+                return Err(io::Error::other("too many unanswered requests"));
             }
         }
         node.write_all(&out).await?;
