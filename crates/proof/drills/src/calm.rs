@@ -129,14 +129,11 @@ impl fmt::Display for CalmVerdict {
         }
         writeln!(f)?;
         if self.is_kept() {
-            write!(
-                f,
-                "KEPT: no failover, no engine that ended, no failed request."
-            )
+            write!(f, "KEPT: no failover, no engine exit, no failed request.")
         } else {
             write!(
                 f,
-                "BROKEN: the region noticed what else the machine does, or no pause."
+                "BROKEN: the machine's load disturbed the region, or a paused zone was not replaced."
             )
         }
     }
@@ -207,7 +204,7 @@ async fn notice(region: &dyn CalmRegion, faults: &dyn FaultTarget) -> anyhow::Re
     };
     let noticed = tokio::time::timeout(NOTICED_WITHIN, replaced).await.ok();
     let healed = faults.heal(Fault::PauseZone, &zone, "").await;
-    healed.context("let the zone go on")?;
+    healed.context("resume the zone")?;
     Ok(noticed)
 }
 

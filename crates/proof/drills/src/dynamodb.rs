@@ -63,7 +63,7 @@ pub async fn run_dynamodb(
     drill: &DynamoDbDrill,
     tell: &Tell,
 ) -> anyhow::Result<DynamoDbVerdict> {
-    table.create().await.context("make the drill's table")?;
+    table.create().await.context("create the drill's table")?;
     let result = drill_on(&table, faults, drill, tell).await;
     if let Err(error) = table.remove().await {
         tracing::warn!(%error, "the drill's table could not be removed");
@@ -103,8 +103,8 @@ async fn drill_on(
         faults
             .heal(fault, &zone, "")
             .await
-            .context("take the fault back")?;
-        note(&clients, format!("{zone} is let back"));
+            .context("undo the fault")?;
+        note(&clients, format!("{zone} is restored"));
     }
     tokio::time::sleep(drill.each).await;
     let end_us = clients.now_us();

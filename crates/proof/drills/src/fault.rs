@@ -61,7 +61,7 @@ impl std::str::FromStr for Fault {
             .find(|fault| fault.as_str() == text)
             .ok_or_else(|| {
                 format!(
-                    "`{text}` is no fault: one of {}",
+                    "`{text}` is not a known fault: use one of {}",
                     Fault::ALL.map(Fault::as_str).join(", ")
                 )
             })

@@ -85,7 +85,7 @@ impl fmt::Display for GlobalVerdict {
         } = &self.convergence;
         writeln!(
             f,
-            "\n{met} of {acknowledged} writes met another region's, on {} items",
+            "\n{met} of {acknowledged} writes conflicted with another region's, on {} items",
             winners.len()
         )?;
         for (region, written) in &self.written {
@@ -151,7 +151,7 @@ pub async fn run_global(
     .concat();
     ensure!(
         all_items().await?.windows(2).any(|pair| pair[0] != pair[1]),
-        "the regions hold the same although the links are cut"
+        "the regions have the same items although the links are cut"
     );
     table.set_cut(false).await?;
     let restored = Instant::now();

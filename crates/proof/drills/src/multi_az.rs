@@ -131,8 +131,8 @@ async fn drill_on(
         faults
             .heal(drill.fault, &zone, id)
             .await
-            .context("take the fault back")?;
-        story.note(&workload, &format!("{zone} is let back"));
+            .context("undo the fault")?;
+        story.note(&workload, &format!("{zone} is restored"));
     }
     if drill.await_standby && resumed {
         await_steady(

@@ -38,7 +38,7 @@ impl MysqlLedger {
     pub async fn prepare(target: DatabaseTarget) -> anyhow::Result<MysqlLedger> {
         let mut connection = connect(&target).await?;
         let made = connection.query_drop(CREATE).await;
-        made.context("make the table of the ledger")?;
+        made.context("create the ledger table")?;
         let next = "SELECT COALESCE(MAX(run), 0) + 1 FROM quorate_ledger";
         let run = connection.query_first(next).await;
         let run = run.context("find the number of the run")?;

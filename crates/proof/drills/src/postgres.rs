@@ -61,7 +61,7 @@ impl DatabaseTarget {
         let mut roots = rustls::RootCertStore::empty();
         for certificate in CertificateDer::pem_slice_iter(self.ca_pem.as_bytes()) {
             roots
-                .add(certificate.context("the CA is no PEM")?)
+                .add(certificate.context("the CA is not in PEM format")?)
                 .context("the CA is no certificate")?;
         }
         anyhow::ensure!(!roots.is_empty(), "the CA holds no certificate");
@@ -91,7 +91,7 @@ impl PostgresLedger {
         client
             .batch_execute(CREATE)
             .await
-            .context("make the table of the ledger")?;
+            .context("create the ledger table")?;
         let row = client
             .query_one("SELECT coalesce(max(run), 0) + 1 FROM quorate_ledger", &[])
             .await

@@ -164,7 +164,7 @@ impl fmt::Display for DrillVerdict {
         } else if self.ledger.is_kept() {
             write!(
                 f,
-                "BROKEN: nothing is lost, but no write was acknowledged again."
+                "BROKEN: nothing was lost, but no write was acknowledged after the fault."
             )
         } else {
             let named: Vec<String> = self

@@ -88,7 +88,7 @@ impl Clients {
         self.stop.send_replace(true);
         while let Some(ended) = self.tasks.join_next().await {
             if let Err(error) = ended {
-                tracing::error!(%error, "a client of the drill did not end in order");
+                tracing::error!(%error, "a client of the drill did not stop cleanly");
             }
         }
         std::mem::take(&mut *self.history.lock().expect("no holder panics"))

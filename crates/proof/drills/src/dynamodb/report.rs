@@ -263,7 +263,7 @@ impl fmt::Display for DynamoDbVerdict {
             writeln!(f, "  {times:>6} x {error}")?;
         }
         for violation in &self.order.violations {
-            writeln!(f, "  no order with {violation:?}")?;
+            writeln!(f, "  not linearizable: {violation:?}")?;
         }
         for key in &self.order.undecided {
             writeln!(f, "  not decided: {key}")?;
@@ -272,7 +272,7 @@ impl fmt::Display for DynamoDbVerdict {
         if self.kept {
             write!(
                 f,
-                "KEPT: every answer fits, and every acknowledged item is there."
+                "KEPT: every answer is consistent, and every acknowledged item is there."
             )
         } else {
             write!(f, "BROKEN.")

@@ -89,7 +89,7 @@ impl Workload {
         self.stop.send_replace(true);
         while let Some(ended) = self.clients.join_next().await {
             if let Err(error) = ended {
-                tracing::error!(%error, "a client of the workload did not end in order");
+                tracing::error!(%error, "a client of the workload did not stop cleanly");
             }
         }
         self.recorder.history()
