@@ -109,7 +109,7 @@ def test_a_node_is_taken_out(region):
     with Writers(region, "orders") as writers:
         writers.grow(50)
         said = region.run("region", "remove", "--node", node, within=EMPTIED_S).stdout
-        assert "out of the region" in said
+        assert "removed from the region" in said
         writers.grow(50)
     writers.assert_kept(ids(api, "orders", ConsistentRead=True))
     assert connect(primary_of(caches.wait_group("carts"))).get("kept") in ("1", b"1")

@@ -45,8 +45,9 @@ impl TryFrom<String> for AddressRange {
     type Error = String;
 
     fn try_from(text: String) -> Result<AddressRange, String> {
-        text.parse()
-            .map_err(|_| format!("{text} is no address and no network, as in 10.0.0.16/28"))
+        text.parse().map_err(|_| {
+            format!("{text} is not a valid address or network: use a form such as 10.0.0.16/28")
+        })
     }
 }
 

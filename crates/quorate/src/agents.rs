@@ -117,13 +117,13 @@ pub(crate) fn cache_agent(
 /// then fail, and say so.
 pub(crate) fn open_archive(config: &Config) -> Option<Archive> {
     let Some(archive) = &config.archive else {
-        tracing::warn!("no archive is configured: this node can take and restore no snapshots");
+        tracing::warn!("no archive is configured: this node cannot take or restore snapshots");
         return None;
     };
     match Archive::open(archive) {
         Ok(archive) => Some(archive),
         Err(e) => {
-            tracing::error!(error = %e, "this node can take and restore no snapshots");
+            tracing::error!(error = %e, "this node cannot take or restore snapshots");
             None
         }
     }

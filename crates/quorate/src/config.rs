@@ -181,7 +181,7 @@ impl Config {
                 let text = std::fs::read_to_string(path)
                     .with_context(|| format!("cannot read the configuration {}", path.display()))?;
                 toml::from_str(&text)
-                    .with_context(|| format!("{} is no configuration", path.display()))?
+                    .with_context(|| format!("{} is not a valid configuration", path.display()))?
             }
         };
         config.validate()?;
@@ -193,68 +193,69 @@ impl Config {
         let (first, last) = self.endpoint_ports;
         ensure!(
             first > 0 && first <= last,
-            "endpoint_ports: {first} to {last} is no range"
+            "endpoint_ports: {first} to {last} is not a valid range"
         );
         let own = self.own_ranges().map(|range| range.len());
         ensure!(
             own.fold(0, usize::saturating_add) <= OWN_ADDRESSES_MAX,
-            "endpoint_addresses: more than {OWN_ADDRESSES_MAX}, and each stands in every certificate"
+            "endpoint_addresses: must have at most {OWN_ADDRESSES_MAX} addresses: every certificate lists all of them"
         );
         ensure!(
             self.dns_failing_percent <= 100,
-            "dns_failing_percent: there are no more than 100"
+            "dns_failing_percent: must be at most 100"
         );
         ensure!(
             self.standby_loss_ms >= 200,
-            "standby_loss_ms: below 200 every pause is a loss"
+            "standby_loss_ms: must be at least 200: a shorter time treats every pause as a loss"
         );
         ensure!(
             self.dynamodb_split_bytes >= 1 << 16,
-            "dynamodb_split_bytes: below 65536 a partition splits with each item"
+            "dynamodb_split_bytes: must be at least 65536: a smaller size splits a partition with each item"
         );
         ensure!(
             self.dynamodb_split_heat_reads >= 10 && self.dynamodb_split_heat_writes >= 10,
-            "dynamodb_split_heat_reads, dynamodb_split_heat_writes: below 10 a partition splits with each request"
+            "dynamodb_split_heat_reads, dynamodb_split_heat_writes: must be at least 10: a lower rate splits a \
+             partition with each request"
         );
         ensure!(
             self.dynamodb_replace_after_ms >= 1_000,
-            "dynamodb_replace_after_ms: below 1000 every restart of a node is taken for its loss"
+            "dynamodb_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
         );
         ensure!(
             self.dynamodb_eventual_delay_ms <= 10_000,
-            "dynamodb_eventual_delay_ms: above 10000 replicas that are to lead take too long to catch up"
+            "dynamodb_eventual_delay_ms: must be at most 10000: with a longer delay a new leader takes too long to catch up"
         );
         ensure!(
             self.dynamodb_stream_retention_ms >= 1_000,
-            "dynamodb_stream_retention_ms: below 1000 records go before anybody can read them"
+            "dynamodb_stream_retention_ms: must be at least 1000: a shorter time removes records before they can be read"
         );
         ensure!(
             self.cache_replace_after_ms >= 1_000,
-            "cache_replace_after_ms: below 1000 every restart of a node is taken for its loss"
+            "cache_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
         );
         ensure!(
             self.aurora_replace_after_ms >= 1_000,
-            "aurora_replace_after_ms: below 1000 every restart of a node is taken for its loss"
+            "aurora_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
         );
         ensure!(
             self.backup_trial_every_ms == 0 || self.backup_trial_every_ms >= 1_000,
-            "backup_trial_every_ms: below 1000 nodes do nothing else"
+            "backup_trial_every_ms: must be at least 1000: a shorter time keeps nodes busy with trial restores"
         );
         ensure!(
             (1 << 20..=1 << 30).contains(&self.storage_gib_bytes),
-            "storage_gib_bytes: it is a GiB, 1073741824, or less, and 1048576 at least"
+            "storage_gib_bytes: must be between 1048576 and 1073741824 (one GiB)"
         );
         ensure!(
             self.aurora_backup_every_ms == 0 || self.aurora_backup_every_ms >= 500,
-            "aurora_backup_every_ms: below 500 the archive fills with small files"
+            "aurora_backup_every_ms: must be at least 500: a shorter time fills the archive with small files"
         );
         ensure!(
             self.aurora_group_bytes >= 1 << 20,
-            "aurora_group_bytes: below 1048576 a volume grows with each file"
+            "aurora_group_bytes: must be at least 1048576: a smaller size grows the volume with each file"
         );
         ensure!(
             self.aurora_overlay_bytes >= 32 << 20,
-            "aurora_overlay_bytes: below 33554432 readers begin again all the time"
+            "aurora_overlay_bytes: must be at least 33554432: a smaller size restarts readers all the time"
         );
         ensure!(
             !self.engine_account.is_empty(),

@@ -93,7 +93,7 @@ fn relay_families(page: &mut String, relay: &Relay) {
     for (name, help, value) in [
         (
             "relay_connections_total",
-            "Connections taken by the endpoints.",
+            "Connections accepted by the endpoints.",
             stats.opened,
         ),
         (
@@ -176,7 +176,7 @@ const MEMBER_FAMILIES: [(&str, &str, Pick); 4] = [
     ),
     (
         "member_free_storage_bytes",
-        "What is free of a DB instance's allocated storage.",
+        "Free space in a DB instance's allocated storage.",
         |m| m.free_storage_bytes,
     ),
     (

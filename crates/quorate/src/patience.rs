@@ -17,7 +17,7 @@ pub(crate) async fn patiently<T>(
     loop {
         match ask().await {
             Err(CatalogError::Unavailable(why)) if began.elapsed() < PATIENCE => {
-                tracing::debug!(why, "the catalog is asked again");
+                tracing::debug!(why, "retrying a request to the catalog");
                 tokio::time::sleep(ASK_AGAIN).await;
             }
             answer => return answer,

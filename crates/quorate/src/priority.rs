@@ -18,7 +18,9 @@ pub(crate) fn claim_share() {
     match setsid() {
         // It was started as a leader: by a service manager, which has given it a session or a control group.
         Ok(_) | Err(Errno::EPERM) => {}
-        Err(error) => tracing::warn!(%error, "the node shares its session's processors"),
+        Err(error) => {
+            tracing::warn!(%error, "the node has no session of its own: it shares CPU time with its parent's session")
+        }
     }
     // Only root may, and not every kernel has it.
     if let Err(error) = fs::write(AUTOGROUP, NICE) {

@@ -112,7 +112,7 @@ pub(crate) fn ensure_credentials(layout: &Layout) -> anyhow::Result<Credentials>
 
 /// Makes a folder that other accounts may pass through, though not list: engines run as another account.
 pub(crate) fn make_open_folder(folder: &Path) -> anyhow::Result<()> {
-    make_open_dir(folder).with_context(|| format!("cannot make the folder {}", folder.display()))
+    make_open_dir(folder).with_context(|| format!("cannot create the folder {}", folder.display()))
 }
 
 /// Makes a folder for this account alone. One that is there and lets others in does so no more.
@@ -121,7 +121,7 @@ pub(crate) fn make_own_folder(folder: &Path) -> anyhow::Result<()> {
         make_open_dir(folder)?;
         std::fs::set_permissions(folder, std::fs::Permissions::from_mode(0o700))
     };
-    make().with_context(|| format!("cannot make the folder {}", folder.display()))
+    make().with_context(|| format!("cannot create the folder {}", folder.display()))
 }
 
 /// 127.0.1.1, 127.0.2.1, 127.0.3.1 for the first region; the second octet tells further regions apart, the

@@ -26,7 +26,7 @@ const TELL_EVERY: Duration = Duration::from_millis(500);
 /// Time between two looks at the node.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// What a view waits for that begins without a writer, and how long it does before it begins again.
-const SURVEYED: &str = "three segments of each protection group are asked what they have";
+const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
 const SURVEYED_WITHIN: Duration = Duration::from_secs(20);
 /// How long the end of a killed node may take to reach standard input.
 const END_WITHIN: Duration = Duration::from_secs(1);
@@ -194,10 +194,10 @@ async fn ended(orders: &mut Lines<BufReader<Stdin>>, take: impl Fn(quorate_volum
         match orders.next_line().await {
             Ok(Some(line)) => match serde_json::from_str(&line) {
                 Ok(MountOrder::Layout(layout)) => take(layout),
-                Err(e) => tracing::error!(error = %e, "an unreadable order"),
+                Err(e) => tracing::error!(error = %e, "a command to the mount is unreadable"),
             },
             Ok(None) => return,
-            Err(e) => return tracing::error!(error = %e, "no more orders can be read"),
+            Err(e) => return tracing::error!(error = %e, "the mount cannot read any more commands"),
         }
     }
 }

@@ -23,7 +23,7 @@ pub(crate) enum DrillCommand {
     DynamoDb(DynamoDbDrillArgs),
     /// Cut the links between regions while clients write the same items of a global table in each
     Global(GlobalDrillArgs),
-    /// Keep the machine busy: a region under light load must not notice, and still replace a paused zone
+    /// Keep the machine busy, and check that a lightly loaded region stays stable and still replaces a paused zone
     Calm(CalmArgs),
 }
 
@@ -35,13 +35,13 @@ pub(crate) struct CalmArgs {
     /// Configuration file of the region (TOML)
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
-    /// Run it in a region of its own, made for it and removed after it
+    /// Run the drill in a temporary region, which is removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
-    /// How long the region has to stay calm
+    /// Seconds that the region must stay stable
     #[arg(long, value_name = "N", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) seconds: u64,
-    /// How many other regions are under drills meanwhile
+    /// How many other regions run drills at the same time
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(0..=16))]
     pub(crate) beside: u32,
     /// Print JSON
@@ -54,22 +54,22 @@ pub(crate) struct CalmArgs {
 pub(crate) struct DynamoDbDrillArgs {
     #[command(flatten)]
     pub(crate) data: DataOption,
-    /// Run it in a region of its own, made for it and removed after it
+    /// Run the drill in a temporary region, which is removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
     /// How many clients read and write
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
     pub(crate) clients: u32,
-    /// What is done to the leader: kill-zone, kill-node, pause-zone, pause-node or none
+    /// The fault to inject at the leader: kill-zone, kill-node, pause-zone, pause-node or none
     #[arg(long, value_name = "FAULT", default_value = "kill-zone")]
     pub(crate) fault: FaultOrNone,
     /// Seconds that clients work before the fault, during it and after it
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     pub(crate) seconds: u64,
-    /// What the clients draw their operations from [default: another each time; it is printed]
+    /// Seed for the clients' random operations [default: a new seed, which is printed]
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Send strong reads as eventual ones: the drill has to find it
+    /// Send strong reads as eventual reads, to check that the drill detects it
     #[arg(long)]
     pub(crate) broken_reads: bool,
     /// Print JSON
@@ -102,19 +102,19 @@ impl std::str::FromStr for FaultOrNone {
 pub(crate) struct MultiAzArgs {
     #[command(flatten)]
     pub(crate) data: DataOption,
-    /// Run it in a region of its own, made for it and removed after it
+    /// Run the drill in a temporary region, which is removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
     /// How many clients write
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
     pub(crate) clients: u32,
-    /// What the instance is: postgres, mysql or mariadb
+    /// The instance's engine: postgres, mysql or mariadb
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub(crate) engine: quorate_drills::DrillEngine,
-    /// What is done to the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node
+    /// The fault to inject at the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node
     #[arg(long, value_name = "FAULT", default_value_t = quorate_drills::Fault::KillZone)]
     pub(crate) fault: quorate_drills::Fault,
-    /// Seconds that clients write undisturbed before the fault and at the end, and that the zone stays away
+    /// Seconds that clients write before the fault, that the fault lasts, and that clients write at the end
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
     pub(crate) seconds: u64,
     /// Configuration file of the region (TOML)
@@ -130,7 +130,7 @@ pub(crate) struct MultiAzArgs {
 pub(crate) struct GlobalDrillArgs {
     #[command(flatten)]
     pub(crate) data: DataOption,
-    /// Run it in two regions of its own, made for it and removed after it
+    /// Run the drill in two temporary regions, which are removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
     /// How many clients write in each region

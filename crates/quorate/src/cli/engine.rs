@@ -34,14 +34,14 @@ pub(crate) enum EngineCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Add engines of a container image, or of a folder that holds a small Linux system
+    /// Add engines from a container image, or from a folder that holds a small Linux system
     Add(AddArgs),
     /// Remove an engine that was added
     Remove {
         /// The engine, as `quorate engine list` shows it: postgres:17.4
         #[arg(value_name = "ENGINE:VERSION")]
         engine: AddedName,
-        /// Do not ask whether a database or a cache needs it
+        /// Do not check whether a database or a cache needs it
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -56,13 +56,13 @@ pub(crate) struct AddArgs {
     /// The image, as in postgres:17.4 or registry.example/postgres:17.4
     #[arg(value_name = "IMAGE", group = "source")]
     pub(crate) image: Option<String>,
-    /// A file with an image: an OCI archive
+    /// An image file in OCI archive format
     #[arg(long, value_name = "FILE", group = "source")]
     pub(crate) archive: Option<PathBuf>,
-    /// A folder, as mmdebstrap makes it; it stays where it is
+    /// A root folder, such as one made by mmdebstrap; it is used in place
     #[arg(long, value_name = "DIR", group = "source")]
     pub(crate) root: Option<PathBuf>,
-    /// Where images are whose names have no `/` [default: the configuration's, else docker.io/library]
+    /// Registry for image names without a `/` [default: from the configuration, else docker.io/library]
     #[arg(long, value_name = "REGISTRY", requires = "image")]
     pub(crate) registry: Option<String>,
     /// User at the registry; the password comes from QUORATE_REGISTRY_PASSWORD

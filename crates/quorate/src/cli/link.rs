@@ -9,22 +9,22 @@ use crate::cli::{DataOption, ShowArgs};
 
 const DELAY_MS_MAX: u64 = 60_000;
 
-/// What to do with the ways between regions.
+/// Commands for the links between regions.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LinkCommand {
     /// Show each direction: open, cut or slow
     List(ShowArgs),
-    /// Let no write travel between two regions
+    /// Block all writes between two regions
     Cut(LinkEnds),
-    /// Let each message between two regions take this long
+    /// Delay each message between two regions
     Delay {
-        /// The time in each direction, as in 200ms or 2s
+        /// The delay in each direction, as in 200ms or 2s
         #[arg(value_name = "TIME", value_parser = delay_ms)]
         delay_ms: u64,
         #[command(flatten)]
         ends: LinkEnds,
     },
-    /// End a cut and a delay
+    /// Remove any cut and delay between two regions
     Restore(LinkEnds),
 }
 
@@ -33,9 +33,9 @@ pub(crate) enum LinkCommand {
 pub(crate) struct LinkEnds {
     /// A region, as in us-east-1
     pub(crate) from: RegionName,
-    /// Another one
+    /// The other region
     pub(crate) to: RegionName,
-    /// Only the direction from the first to the second
+    /// Change only the direction from the first region to the second
     #[arg(long)]
     pub(crate) one_way: bool,
     #[command(flatten)]

@@ -29,7 +29,7 @@ pub(crate) struct OfficeOptions {
 /// A process that has tokens.
 #[derive(Debug, Args)]
 pub(crate) struct ProcessOption {
-    /// The node that the token makes
+    /// The node that the token is for
     #[arg(
         long,
         value_name = "NODE",
@@ -37,10 +37,10 @@ pub(crate) struct ProcessOption {
         conflicts_with = "gateway"
     )]
     pub(crate) node: Option<NodeId>,
-    /// The gateway that the token makes
+    /// The gateway that the token is for
     #[arg(long, value_name = "NAME")]
     pub(crate) gateway: Option<String>,
-    /// The other region that the token lets in, for global tables
+    /// The other region that the token is for, for global tables
     #[arg(long, value_name = "REGION", conflicts_with_all = ["node", "gateway"])]
     pub(crate) neighbour: Option<RegionName>,
 }
@@ -48,24 +48,24 @@ pub(crate) struct ProcessOption {
 /// What to do with a region over several hosts.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RegionCommand {
-    /// Make a region's certificate authority and layout in the data folder
+    /// Create a region's certificate authority and layout in the data folder
     Create {
         #[command(flatten)]
         data: DataOption,
         /// The region's name
         #[arg(long, value_name = "NAME", default_value = "us-east-1")]
         region: RegionName,
-        /// A node and its address, as in us-east-1a-1=10.0.1.1:7401; three zones at least
+        /// A node and its address, as in us-east-1a-1=10.0.1.1:7401; at least three zones are needed
         #[arg(long = "node", value_name = "NODE=IP:PORT", required = true)]
         nodes: Vec<String>,
     },
-    /// Write a join token, a secret, for a node, a gateway or another region
+    /// Write a secret join token for a node, a gateway or another region
     Token {
         #[command(flatten)]
         office: OfficeOptions,
         #[command(flatten)]
         process: ProcessOption,
-        /// File to write, readable by its owner alone
+        /// File to write, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
@@ -77,7 +77,7 @@ pub(crate) enum RegionCommand {
         #[arg(long, value_name = "FILE")]
         token: PathBuf,
     },
-    /// Give up a region that is lost for good: global tables go on without it, and without the writes that only it has
+    /// Unlink a permanently lost region: global tables continue without it, and lose the writes that only it had
     Unlink {
         #[command(flatten)]
         office: OfficeOptions,
@@ -92,54 +92,54 @@ pub(crate) enum RegionCommand {
         /// The node and its address, as in us-east-1a-2=10.0.1.2:7401
         #[arg(long, value_name = "NODE=IP:PORT")]
         node: String,
-        /// File to write the token to, readable by its owner alone
+        /// File to write the token to, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
-    /// Give the place of a node whose host is lost for good to another host, and write its token
+    /// Move a node from a permanently lost host to a new host, and write its token
     Replace {
         #[command(flatten)]
         office: OfficeOptions,
         /// The node that is lost
         #[arg(long, value_name = "NODE")]
         node: NodeId,
-        /// Where the new host is called [default: where the old one was]
+        /// The new host's address [default: the old host's address]
         #[arg(long, value_name = "IP:PORT")]
         address: Option<SocketAddr>,
-        /// File to write the token to, readable by its owner alone
+        /// File to write the token to, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
-    /// Have other nodes take over what lies on a node, and wait for that
+    /// Move everything on a node to other nodes, and wait until that is done
     Drain {
         #[command(flatten)]
         office: OfficeOptions,
         /// The node
         #[arg(long, value_name = "NODE")]
         node: NodeId,
-        /// Let things be placed there again
+        /// Stop draining, and allow new resources on the node again
         #[arg(long)]
         undo: bool,
     },
-    /// Drain a node, take it out of the region, and refuse all its tokens
+    /// Drain a node, remove it from the region, and refuse all its tokens
     Remove {
         #[command(flatten)]
         office: OfficeOptions,
-        /// The node; one that votes in the catalog can be replaced, not removed
+        /// The node; a voter of the catalog can be replaced, but not removed
         #[arg(long, value_name = "NODE")]
         node: NodeId,
     },
-    /// Write a new token for a process that stays; those before count until they are revoked
+    /// Write a new token for an existing process; older tokens stay valid until they are revoked
     Renew {
         #[command(flatten)]
         office: OfficeOptions,
         #[command(flatten)]
         process: ProcessOption,
-        /// File to write the token to, readable by its owner alone
+        /// File to write the token to, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
-    /// Refuse all tokens of a process but the newest
+    /// Revoke all tokens of a process except the newest
     Revoke {
         #[command(flatten)]
         office: OfficeOptions,

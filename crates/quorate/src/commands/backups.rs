@@ -70,7 +70,7 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
             trouble: Some(why), ..
         }) = record.filling
         {
-            rows.push(row(id, Some(format!("it is not restored: {why}"))));
+            rows.push(row(id, Some(format!("the restore is not finished: {why}"))));
         }
     }
     Ok(rows)

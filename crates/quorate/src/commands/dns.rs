@@ -32,7 +32,7 @@ pub(crate) async fn dns(args: &DnsArgs) -> anyhow::Result<()> {
         .context("no gateway runs on this host: start it with `quorate up` or `quorate gateway`")?;
     let server = running
         .dns
-        .context("the gateway's port for names is taken: set `dns` in its configuration")?;
+        .context("the gateway's DNS port is in use: set `dns` in its configuration")?;
     match args.install {
         Some(way) => install(&layout, way, server),
         None => show(&layout, &running, server).await,
@@ -40,9 +40,7 @@ pub(crate) async fn dns(args: &DnsArgs) -> anyhow::Result<()> {
 }
 
 async fn show(layout: &Layout, running: &Running, server: SocketAddr) -> anyhow::Result<()> {
-    let shared = running
-        .endpoint_address
-        .context("start the gateway again")?;
+    let shared = running.endpoint_address.context("restart the gateway")?;
     let mut rows = Vec::new();
     for region in &running.regions {
         let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
@@ -54,8 +52,8 @@ async fn show(layout: &Layout, running: &Running, server: SocketAddr) -> anyhow:
     print_table(["address", "name"], rows);
     let domains = NAME_DOMAINS.join(" and ");
     say(&format!(
-        "\n{server} answers for {domains}, by UDP and TCP. `quorate dns --install` has this host ask it;\n\
-         the API then tells names in place of addresses."
+        "\n{server} answers for {domains}, over UDP and TCP. `quorate dns --install` makes this host use it.\nThe API \
+         then returns names instead of addresses."
     ));
     Ok(())
 }
@@ -70,22 +68,23 @@ fn install(layout: &Layout, way: Option<DnsWay>, server: SocketAddr) -> anyhow::
         DnsWay::Resolved => {
             write(Path::new(RESOLVED), &resolved_settings(server))?;
             restart_resolved()?;
-            (Resolution::Resolver, format!("{RESOLVED} is written."))
+            (Resolution::Resolver, format!("Wrote {RESOLVED}."))
         }
         DnsWay::Hosts => {
             let file = std::fs::OpenOptions::new().append(true).open(HOSTS);
-            file.with_context(|| format!("cannot write {HOSTS}: only root may"))?;
-            let done = format!("The gateway keeps the names in {HOSTS}, if it may write there.");
+            file.with_context(|| format!("cannot write {HOSTS}: run this command as root"))?;
+            let done =
+                format!("The gateway keeps the names in {HOSTS}, if it has write permission.");
             (Resolution::Hosts(PathBuf::from(HOSTS)), done)
         }
         DnsWay::Own => (
             Resolution::Resolver,
-            format!("Have your resolver ask {server}."),
+            format!("Configure your resolver to ask {server}."),
         ),
     };
     write(&layout.resolution(), &serde_json::to_string(&resolution)?)?;
     say(&format!(
-        "{done} The API tells names as soon as this host finds them."
+        "{done} The API returns names as soon as this host resolves them."
     ));
     Ok(())
 }
@@ -98,9 +97,9 @@ fn remove(layout: &Layout) -> anyhow::Result<()> {
         restart_resolved()?;
     }
     say(if had {
-        "This host finds the names no more. The API tells addresses."
+        "This host no longer resolves the names. The API returns addresses."
     } else {
-        "This host was not told to find the names."
+        "This host was not set up to resolve the names."
     });
     Ok(())
 }
@@ -113,10 +112,10 @@ fn resolved_settings(server: SocketAddr) -> String {
 fn restart_resolved() -> anyhow::Result<()> {
     let mut command = Command::new("systemctl");
     let status = command.args(["restart", "systemd-resolved"]).status();
-    let status = status.context("systemctl does not run")?;
+    let status = status.context("cannot run systemctl")?;
     ensure!(
         status.success(),
-        "systemd-resolved does not start again: {status}"
+        "systemd-resolved did not restart: {status}"
     );
     Ok(())
 }

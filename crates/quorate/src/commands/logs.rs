@@ -29,7 +29,7 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(300);
 pub(crate) async fn logs(args: LogsArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let logs = find(&layout, args.of.as_deref()).await?;
-    ensure!(!logs.is_empty(), "there is no log of that yet");
+    ensure!(!logs.is_empty(), "that log does not exist yet");
     let mut at = Vec::new();
     for (name, path) in &logs {
         at.push(print_tail(name, path, args.lines)?);

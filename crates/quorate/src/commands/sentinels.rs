@@ -71,7 +71,7 @@ fn row(stored: Stored<Sentinel>) -> SentinelRow {
 fn show(region: &RegionSentinels) {
     let Some(password) = &region.password else {
         let none =
-            "no Sentinels: they run once a replication group with automatic failover is there";
+            "no Sentinels: they start with the first replication group that has automatic failover";
         return say(&format!("{}: {none}", region.region));
     };
     say(&format!(

@@ -208,9 +208,9 @@ fn state_of(partition: &PartitionSurvey) -> String {
     let mut told = String::from(partition.state);
     if let Some(moving) = &partition.moving {
         told += &if moving.leaves == moving.joins {
-            format!("\n{} is refilled", moving.joins)
+            format!("\n{} is being refilled", moving.joins)
         } else {
-            format!("\n{} goes to {}", moving.leaves, moving.joins)
+            format!("\n{} moves to {}", moving.leaves, moving.joins)
         };
     }
     if !partition.missing.is_empty() {
@@ -280,7 +280,7 @@ fn sentinel_row(sentinel: &SentinelStatus) -> [String; 4] {
         .iter()
         .map(|(cache, seen)| {
             let down = if seen.down {
-                ", holds its primary for gone"
+                ", considers its primary down"
             } else {
                 ""
             };

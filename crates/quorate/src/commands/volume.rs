@@ -77,7 +77,7 @@ async fn show_one(cluster: &str, args: &ShowArgs) -> anyhow::Result<()> {
     );
     let found = found.pop();
     let (region, first) = found.with_context(|| {
-        format!("there is no volume of a cluster {cluster}: `quorate volume list` shows those that are placed")
+        format!("cluster {cluster} has no volume: `quorate volume list` shows the placed volumes")
     })?;
     let volume = with_rate(&region, first).await?;
     if args.json {
@@ -151,7 +151,7 @@ fn show(volume: &ClusterVolume) {
     }
     match &volume.log {
         Some(log) => show_log(volume, log),
-        None => say("nobody has it open for writing"),
+        None => say("no writer has it open"),
     }
     for group in &volume.groups {
         show_group(group);
@@ -161,7 +161,7 @@ fn show(volume: &ClusterVolume) {
 fn show_log(volume: &ClusterVolume, log: &LogStatus) {
     if log.epoch.0 != volume.epoch.0 {
         say(&format!(
-            "what follows was told at epoch {}: the writer of epoch {} does not have it open yet",
+            "the figures below were reported at epoch {}: the writer of epoch {} has not opened the volume yet",
             log.epoch, volume.epoch
         ));
     }
@@ -177,7 +177,7 @@ fn show_log(volume: &ClusterVolume, log: &LogStatus) {
             "{} records and {} bytes of log a second, {} bytes a second sent to all copies",
             rate.records_per_s, rate.payload_bytes_per_s, rate.sent_bytes_per_s
         )),
-        None => say("the writer's node tells nothing new"),
+        None => say("the writer's node reports nothing new"),
     }
     say(&format!(
         "since it was opened: {} bytes of log, {} sent to all copies{}",

@@ -18,13 +18,13 @@ type Pick = fn(&LogStatus) -> u64;
 const LOG_FAMILIES: [(&str, &str, &str, Pick); 6] = [
     (
         "aurora_volume_vdl",
-        "The last consistency point of the volume's log: what is acknowledged.",
+        "The last consistency point of the volume's log: the log is acknowledged up to here.",
         "gauge",
         |log| log.vdl.0,
     ),
     (
         "aurora_volume_vcl",
-        "Up to where every record of the volume's log is at a write quorum.",
+        "The LSN up to which every record of the volume's log has reached a write quorum.",
         "gauge",
         |log| log.vcl.0,
     ),
@@ -48,7 +48,7 @@ const LOG_FAMILIES: [(&str, &str, &str, Pick); 6] = [
     ),
     (
         "aurora_volume_sent_bytes_total",
-        "The same bytes, counted for each copy whose node took them.",
+        "The same bytes, counted once for each copy that accepted them.",
         "counter",
         |log| log.sent_bytes,
     ),
@@ -88,7 +88,7 @@ fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolume)]) {
     family(
         page,
         "aurora_segments",
-        "Segments of the volume that are so.",
+        "Segments of the volume, by health.",
         "gauge",
         by_health,
     );
@@ -99,7 +99,7 @@ fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolume)]) {
     family(
         page,
         "aurora_volume_stored_bytes",
-        "What the volume's segments take, pages that a clone shares not among them.",
+        "Space used by the volume's segments, without pages that a clone shares.",
         "gauge",
         stored,
     );

@@ -100,7 +100,7 @@ fn loads(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
     family(
         page,
         "dynamodb_partition_read_units",
-        "Read units that the partition's replicas were asked for in the last seconds, a second.",
+        "Read units per second recently requested from the partition's replicas.",
         "gauge",
         reads,
     );
@@ -110,7 +110,7 @@ fn loads(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
     family(
         page,
         "dynamodb_partition_write_units",
-        "Write units that the partition's leader was asked for in the last seconds, a second.",
+        "Write units per second recently requested from the partition's leader.",
         "gauge",
         writes,
     );
@@ -141,7 +141,7 @@ fn replication(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) 
         ),
         (
             "dynamodb_replication_oldest_milliseconds",
-            "The age of the oldest such write.",
+            "The age of the oldest write that the receiving region has not confirmed.",
         ),
         (
             "dynamodb_replication_latency_milliseconds",

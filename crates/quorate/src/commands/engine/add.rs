@@ -60,13 +60,13 @@ fn add_root(layout: &Layout, engines: &HostEngines, folder: &Path) -> anyhow::Re
         .with_context(|| format!("cannot use {}", folder.display()))?;
     ensure!(
         !layout.root().canonicalize()?.starts_with(&root),
-        "{} holds Quorate's own data: a root is a folder of its own, with a small Linux system in it",
+        "{} holds Quorate's own data: a root must be a separate folder that contains a small Linux system",
         root.display()
     );
     let found = engines.in_root(&engines.root(root.clone()))?;
     ensure!(
         !found.is_empty(),
-        "there is no engine in {0}: install one there, as with `chroot {0} apt-get install postgresql`",
+        "there is no engine in {0}: install one there, for example with `chroot {0} apt-get install postgresql`",
         root.display()
     );
     note(engines, found, &root, None)
@@ -84,7 +84,7 @@ fn add_image(
     let found = engines.in_root(&engines.root(root.clone()))?;
     ensure!(
         !found.is_empty(),
-        "there is no engine in this image: PostgreSQL, MariaDB, Redis, Valkey and Memcached are looked for"
+        "there is no engine in this image: Quorate looks for PostgreSQL, MariaDB, Redis, Valkey and Memcached"
     );
     let (_, digest) = image.digest.split_once(':').unwrap_or_default();
     let name = digest.get(..DIGEST_LENGTH).unwrap_or(digest);

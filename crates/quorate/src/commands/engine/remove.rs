@@ -55,7 +55,7 @@ pub(super) async fn remove(
                 .flatten()
                 .with_context(|| {
                     format!(
-                        "{region} does not say whether it needs {name}:{version}: start it, or remove the engine with --force"
+                        "{region} cannot be asked whether it needs {name}:{version}: start it, or remove the engine with --force"
                     )
                 })?;
             ensure!(

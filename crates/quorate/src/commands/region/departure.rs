@@ -26,7 +26,7 @@ pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Resu
     let txn = Txn::new().discard::<Leaving>(node.as_str());
     patiently(|| catalog.commit(txn.clone())).await?;
     say(&format!(
-        "{node} stays. What has left it does not come back by itself."
+        "{node} stays in the region. Resources that have already moved do not move back automatically."
     ));
     Ok(())
 }
@@ -54,7 +54,7 @@ async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow
                 let id = &other.id;
                 id.zone() == node.zone() && heard.session(id).is_some() && !leaves(id)
             }),
-            "no other node of {} is there to take over: add one first with `quorate region add`",
+            "{} has no other node to take over: add one first with `quorate region add`",
             node.zone()
         );
         let since = UnixMillis::now();
@@ -62,7 +62,7 @@ async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow
         patiently(|| catalog.commit(txn.clone())).await?;
     }
     say(&format!(
-        "{node} is to hold nothing any more. This goes on if you stop the command; `--undo` ends it."
+        "Draining {node}. Draining continues if you stop this command; `--undo` cancels it."
     ));
     let mut told = Vec::new();
     loop {
@@ -113,7 +113,7 @@ pub(super) async fn remove(options: &OfficeOptions, node: &NodeId) -> anyhow::Re
     office.map.nodes.retain(|known| known.id != *node);
     office.save()?;
     say(&format!(
-        "{node} is out of the region, and refused should it call. Stop it, and delete its folder."
+        "{node} was removed from the region, and its calls are refused. Stop it, and delete its folder."
     ));
     Ok(())
 }

@@ -29,14 +29,14 @@ pub(super) async fn add(options: &OfficeOptions, node: &str, out: &Path) -> anyh
     let heard = Heard::from(&region).await?;
     ensure!(
         heard.session(&info.id).is_none(),
-        "{} is there already and runs",
+        "{} already exists and is running",
         info.id
     );
     match office.map.node(&info.id) {
         // An earlier try was cut short, or its token was never used.
         Some(known) => ensure!(
             known.address == info.address,
-            "{} is there already, at {}: `quorate region replace` moves it",
+            "{} already exists, at {}: `quorate region replace` moves it",
             info.id,
             known.address
         ),
@@ -67,7 +67,7 @@ pub(super) async fn replace(
     let heard = Heard::from(&region).await?;
     ensure!(
         heard.session(node).is_none(),
-        "{node} is alive. Stop it if its host is to be replaced; `quorate region renew` makes a new token for a host that stays"
+        "{node} is alive. Stop it before you replace its host. To keep the host and get a new token, use `quorate region renew`"
     );
     let map = office.map.clone();
     let known = office.map.nodes.iter_mut().find(|known| known.id == *node);
@@ -87,7 +87,7 @@ pub(super) async fn replace(
         out,
     )?;
     say(&format!(
-        "The old host is refused from now on. Start the new one at {address} with this token: what {node} held is made again there."
+        "The old host is refused from now on. Start the new host at {address} with this token. The data of {node} is rebuilt there."
     ));
     Ok(())
 }
@@ -119,7 +119,7 @@ pub(super) async fn renew(
     };
     let next = match role {
         PeerRole::Neighbour(_) => "Run `quorate region link` with this token in that region",
-        _ => "Start the process again with --join and this token",
+        _ => "Restart the process with --join and this token",
     };
     let generation = office.change(&region, issue).await?;
     hand_out(
@@ -145,7 +145,7 @@ pub(super) async fn revoke(options: &OfficeOptions, of: ProcessOption) -> anyhow
     let newest = newest.map_or(0, |stored| stored.record.generations(&name).issued);
     ensure!(
         newest > 0,
-        "there is one token only: make another one with `quorate region renew` first"
+        "there is only one token: make another one with `quorate region renew` first"
     );
     if let PeerRole::Node(node) = &role
         && let Some(session) = Heard::from(&region).await?.session(node)
@@ -153,7 +153,7 @@ pub(super) async fn revoke(options: &OfficeOptions, of: ProcessOption) -> anyhow
         let runs_with = session.observed.get(GENERATION_KEY);
         ensure!(
             runs_with.is_some_and(|generation| generation[..] == newest.to_be_bytes()),
-            "{node} runs with an older token and would be cut off: start it again with --join and the newest one first"
+            "{node} runs with an older token and would be cut off: restart it with --join and the newest token first"
         );
     }
     let refuse = |directory: &mut Directory| {
@@ -161,6 +161,6 @@ pub(super) async fn revoke(options: &OfficeOptions, of: ProcessOption) -> anyhow
         generations.accepted = generations.issued;
     };
     office.change(&region, refuse).await?;
-    say("Only the newest token counts from now on.");
+    say("Only the newest token is valid from now on.");
     Ok(())
 }

@@ -25,7 +25,7 @@ pub(super) async fn unlink(options: &OfficeOptions, neighbour: &RegionName) -> a
     let region = Office::open(options)?.reach()?;
     links::change(&region, neighbour, |link| link.token = None).await?;
     say(&format!(
-        "The global tables of {} go on without {neighbour}.",
+        "The global tables of {} continue without {neighbour}.",
         region.name()
     ));
     Ok(())

@@ -107,7 +107,7 @@ impl Heard {
     pub(super) async fn from(region: &GatewayRegion) -> anyhow::Result<Heard> {
         let sessions = region.remote.sessions().await;
         let sessions = sessions.context(
-            "most of the nodes that vote in the catalog must be there to change the region's hosts",
+            "a majority of the catalog's voters must be running to change the region's hosts",
         )?;
         Ok(Heard(sessions.sessions))
     }
@@ -123,7 +123,7 @@ impl Heard {
         for voter in map.voters().filter(|voter| voter.id != *node) {
             ensure!(
                 self.session(&voter.id).is_some(),
-                "{} does not answer: with {node} replaced there would be no majority without it. Start it first",
+                "{} does not answer, and the catalog needs it for a majority while {node} is replaced. Start it first",
                 voter.id
             );
         }
@@ -135,7 +135,7 @@ impl Heard {
 pub(super) fn hand_out(identity: &Identity, out: &Path) -> anyhow::Result<()> {
     identity.save(out)?;
     say(&format!(
-        "{} holds the token: it is a secret, hand it to that host alone",
+        "{} holds the token. It is a secret: give it to that host only",
         out.display()
     ));
     Ok(())

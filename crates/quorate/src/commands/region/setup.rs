@@ -17,7 +17,7 @@ use crate::table::say;
 pub(super) fn create(layout: &Layout, region: RegionName, nodes: &[String]) -> anyhow::Result<()> {
     ensure!(
         !layout.region_map(&region).exists(),
-        "{region} is there already in {}",
+        "{region} already exists in {}",
         layout.root().display()
     );
     let nodes = nodes
