@@ -1,32 +1,12 @@
-//! Access keys: kept in the catalogs, looked up by the front door.
-
-use std::collections::BTreeMap;
+//! Access keys: new ones, and their way into a catalog.
 
 use rand::seq::IndexedRandom;
-use serde::{Deserialize, Serialize};
 
-use quorate_base::{AccountId, RegionName, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Record, Txn, View};
-use quorate_gateway::front_door::{AccessKey, AccessKeys};
-use quorate_wire::sigv4::Secret;
+use quorate_base::{AccountId, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Txn};
+use quorate_gateway::front_door::AccessKeyRecord;
 
 use crate::layout::Credentials;
-
-/// An access key. Id in the catalog: the access key id. The secret is kept as it is: signatures are computed from it.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct AccessKeyRecord {
-    /// The secret access key.
-    pub(crate) secret: String,
-    /// Whose key it is.
-    pub(crate) account: AccountId,
-    /// When it was made.
-    pub(crate) created_at: UnixMillis,
-}
-
-impl Record for AccessKeyRecord {
-    const TABLE: &'static str = "iam/access-key";
-    const VERSION: u32 = 1;
-}
 
 /// A new access key, in AWS's form: `AKIA` and 16 of A-Z and 2-7; 40 characters of base64's alphabet.
 pub(crate) fn generate() -> Credentials {
@@ -67,22 +47,5 @@ pub(crate) async fn store(
     {
         Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
         Err(e) => Err(e),
-    }
-}
-
-/// Looks keys up in the views of all regions that a gateway serves, or of a node's own.
-pub(crate) struct CatalogKeys {
-    pub(crate) views: BTreeMap<RegionName, View>,
-}
-
-impl AccessKeys for CatalogKeys {
-    fn find(&self, access_key_id: &str) -> Option<AccessKey> {
-        self.views.values().find_map(|view| {
-            let record = view.read::<AccessKeyRecord>(access_key_id).ok()??.record;
-            Some(AccessKey {
-                secret: Secret::new(record.secret),
-                account: record.account,
-            })
-        })
     }
 }

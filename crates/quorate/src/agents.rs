@@ -9,11 +9,10 @@ use anyhow::Context;
 use quorate_archive::Archive;
 use quorate_control::{Catalog, Lease};
 use quorate_engines::EngineAccount;
-use quorate_gateway::front_door::AccessKeys;
+use quorate_gateway::front_door::{AccessKeys, CatalogKeys};
 use quorate_region::EngineIssuer;
 use quorate_volume::SegmentHost;
 
-use crate::access_keys::CatalogKeys;
 use crate::config::Config;
 use crate::engines::HostEngines;
 use crate::node::Own;

@@ -2,6 +2,7 @@
 
 mod drill;
 mod engine;
+mod host;
 mod link;
 mod region;
 
@@ -21,6 +22,7 @@ pub(crate) use drill::{
     CalmArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
 };
 pub(crate) use engine::{AddArgs, AddedName, EngineArgs, EngineCommand, EngineOptions};
+pub(crate) use host::{DoctorArgs, GreetArgs, WaitArgs};
 pub(crate) use link::{LinkCommand, LinkEnds};
 pub(crate) use region::{OfficeOptions, ProcessOption, RegionArgs, RegionCommand};
 
@@ -50,11 +52,15 @@ impl DataOption {
 enum Command {
     /// Run regions of three zones and a gateway on this machine, until Ctrl-C
     Up(UpArgs),
+    /// Check this machine: engines, /dev/fuse, rights, disk, ports and clocks, each with its remedy
+    Doctor(DoctorArgs),
     /// Show zones, nodes and resources: role, zone, lag, epoch
     Status(ShowArgs),
+    /// Wait until all nodes are up and all copies are in sync, as between the hosts of an upgrade
+    Wait(WaitArgs),
     /// Show where Sentinels listen, and the login of clients that ask them for primaries
     Sentinels(ShowArgs),
-    /// Show what the storage of Aurora's clusters does: log, protection groups, segments
+    /// Show the volumes of Aurora clusters: log, protection groups, segments
     Volume(VolumeArgs),
     /// Print shell exports for the aws command line and SDKs: eval "$(quorate env)"
     Env(EnvArgs),
@@ -67,7 +73,7 @@ enum Command {
     Drill(DrillArgs),
     /// Show the logs of a node, or of the engines of an instance, a cluster or a cache
     Logs(LogsArgs),
-    /// Show to which moments databases can be restored, and when a backup was last restored for a test
+    /// Show each database's restorable times and its last trial restore
     Backups(ShowArgs),
     /// List the engines that this host runs, and add others of any version
     Engine(EngineArgs),
@@ -75,7 +81,7 @@ enum Command {
     Keys(KeysArgs),
     /// Print the certificate that clients verify database endpoints with
     Ca(CaArgs),
-    /// Show the names of endpoints, and have this host find them
+    /// Show the names of endpoints, and make this host resolve them
     Dns(DnsArgs),
     /// Lay out a region over several hosts, and make join tokens
     Region(RegionArgs),
@@ -83,6 +89,21 @@ enum Command {
     Node(NodeArgs),
     /// Run a gateway on this host
     Gateway(GatewayArgs),
+    /// Print the completion script of a shell
+    Completions {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+    /// Write a man page for each command
+    #[command(hide = true)]
+    Manual {
+        /// The folder for the pages
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+    },
+    /// Print the greeting of the region that runs here
+    #[command(hide = true)]
+    Greet(GreetArgs),
 }
 
 /// Options of `up`.
@@ -93,7 +114,7 @@ pub(crate) struct UpArgs {
     pub(crate) regions: Vec<RegionName>,
     #[command(flatten)]
     pub(crate) data: DataOption,
-    /// Nodes in each zone, when the region is made
+    /// Nodes in each zone of a new region
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=16))]
     pub(crate) nodes_per_zone: u32,
     /// Configuration file (TOML)
@@ -102,6 +123,9 @@ pub(crate) struct UpArgs {
     /// Where the API listens [default: 127.0.0.1:4566]
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) api: Option<std::net::SocketAddr>,
+    /// Create one small resource of each service in the first region
+    #[arg(long)]
+    pub(crate) example: bool,
     /// Stop when standard input ends, and remove the data folder
     #[arg(long, hide = true)]
     pub(crate) passing: bool,
@@ -176,13 +200,13 @@ pub(crate) struct ZoneArgs {
 pub(crate) enum ZoneCommand {
     /// Show each node: running, paused or down
     List(ZoneListArgs),
-    /// SIGKILL to the zone's nodes and all their engines at once
+    /// Send SIGKILL to the zone's nodes and all their engines at once
     Kill(ZoneNameArgs),
     /// Start the zone's nodes again
     Start(ZoneNameArgs),
-    /// SIGSTOP to the zone's nodes and all their engines
+    /// Send SIGSTOP to the zone's nodes and all their engines
     Pause(ZoneNameArgs),
-    /// SIGCONT to the zone's nodes and all their engines
+    /// Send SIGCONT to the zone's nodes and all their engines
     Resume(ZoneNameArgs),
 }
 
@@ -211,14 +235,14 @@ pub(crate) struct ZoneNameArgs {
 /// Options of `logs`.
 #[derive(Debug, Args)]
 pub(crate) struct LogsArgs {
-    /// A node (us-east-1a-1), a DB instance, a DB cluster or a cache; all nodes when absent
+    /// A node (us-east-1a-1), a DB instance, a DB cluster or a cache [default: all nodes]
     pub(crate) of: Option<String>,
     #[command(flatten)]
     pub(crate) data: DataOption,
     /// Lines from the end of each log
     #[arg(long, short = 'n', value_name = "N", default_value_t = 50)]
     pub(crate) lines: usize,
-    /// Go on with what is written, until Ctrl-C
+    /// Keep printing new lines, until Ctrl-C
     #[arg(long, short)]
     pub(crate) follow: bool,
 }
@@ -233,7 +257,7 @@ pub(crate) struct KeysArgs {
 /// What to do with access keys.
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeysCommand {
-    /// Make an access key and print it: its secret is shown this once
+    /// Create an access key and print it; its secret is shown only once
     Create(ShowArgs),
     /// List the access keys, without their secrets
     List(ShowArgs),
@@ -261,10 +285,10 @@ pub(crate) struct CaArgs {
 pub(crate) struct DnsArgs {
     #[command(flatten)]
     pub(crate) data: DataOption,
-    /// Have this host find the names, from now on [default: by systemd-resolved where it runs, else by /etc/hosts]
+    /// Make this host resolve the names [default: by systemd-resolved where it runs, else by /etc/hosts]
     #[arg(long, value_name = "HOW", num_args = 0..=1, require_equals = true)]
     pub(crate) install: Option<Option<DnsWay>>,
-    /// Undo that
+    /// Undo --install
     #[arg(long, conflicts_with = "install")]
     pub(crate) remove: bool,
 }
@@ -288,6 +312,9 @@ pub(crate) struct NodeArgs {
     /// File with the join token; only the first start needs it
     #[arg(long, value_name = "FILE")]
     pub(crate) join: Option<PathBuf>,
+    /// Like --join, but a node that has joined ignores a used or missing token; for service managers
+    #[arg(long, value_name = "FILE", conflicts_with = "join")]
+    pub(crate) token: Option<PathBuf>,
     /// Configuration file (TOML)
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -337,7 +364,7 @@ pub(crate) fn run() -> ExitCode {
     {
         Ok(runtime) => runtime,
         Err(e) => {
-            tracing::error!(error = %e, "no runtime");
+            tracing::error!(error = %e, "the runtime cannot start");
             return ExitCode::FAILURE;
         }
     };
@@ -365,6 +392,11 @@ fn default_filter(command: &Command) -> EnvFilter {
 async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Up(args) => commands::up(args).await?,
+        Command::Doctor(args) => return commands::doctor(args).await,
+        Command::Greet(args) => commands::greet(args).await?,
+        Command::Wait(args) => commands::wait(args).await?,
+        Command::Completions { shell } => commands::completions(shell)?,
+        Command::Manual { folder } => commands::manual(&folder)?,
         Command::Sentinels(args) => commands::show_sentinels(args).await?,
         Command::Status(args) => commands::show_status(args).await?,
         Command::Volume(args) => commands::volume(args).await?,

@@ -14,7 +14,7 @@ use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::survey::Surveyor;
 use quorate_dynamodb::throttle::Limits;
 use quorate_elasticache::api::{ElastiCacheRegion, ElastiCacheService};
-use quorate_gateway::front_door::{FrontDoor, FrontDoorConfig};
+use quorate_gateway::front_door::{CatalogKeys, FrontDoor, FrontDoorConfig};
 use quorate_gateway::names::{self, NamesConfig};
 use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_rds::api::{RdsRegion, RdsService};
@@ -23,7 +23,6 @@ use quorate_region::Identity;
 use quorate_region::transport::Caller;
 use quorate_wire::service::Service;
 
-use crate::access_keys::CatalogKeys;
 use crate::cancels::NodeCancels;
 use crate::config::Config;
 use crate::engine_logs::EngineLogs;
@@ -114,6 +113,33 @@ impl Services {
     }
 }
 
+fn start_relay(
+    config: &Config,
+    regions: &[GatewayRegion],
+    connections_max: usize,
+    stop: &CancellationToken,
+) -> anyhow::Result<Relay> {
+    let cancels = NodeCancels {
+        regions: regions
+            .iter()
+            .map(|r| (r.name().clone(), (r.remote.catalog(), r.caller.clone())))
+            .collect(),
+    };
+    let (port_first, port_last) = config.endpoint_ports;
+    let relay_config = RelayConfig {
+        address: config.endpoint_address,
+        own_addresses: config.own_endpoint_addresses(),
+        direct: config.direct_connections,
+        port_first,
+        port_last,
+        wait_ms: config.endpoint_wait_ms,
+        all_connections_max: connections_max,
+        ..RelayConfig::default()
+    };
+    let cancels: Arc<dyn CancelHandler> = Arc::new(cancels);
+    Relay::start(relay_config, Some(cancels), stop.clone()).context("the relays cannot be started")
+}
+
 /// Answers for the names of endpoints; a gateway whose port for that is taken works without names.
 async fn answer_for_names(
     layout: &Layout,
@@ -128,7 +154,7 @@ async fn answer_for_names(
     };
     let listens = names::start(names, relay, layout.resolution(), stop).await;
     if let Err(error) = &listens {
-        tracing::warn!(dns = %config.dns, %error, "nobody answers for the names of endpoints");
+        tracing::warn!(dns = %config.dns, %error, "the DNS server cannot listen, so names of endpoints do not resolve");
     }
     listens.ok()
 }
@@ -149,28 +175,9 @@ impl Gateway {
         regions: &[GatewayRegion],
         stop: &CancellationToken,
     ) -> anyhow::Result<Gateway> {
-        let cancels = NodeCancels {
-            regions: regions
-                .iter()
-                .map(|r| (r.name().clone(), (r.remote.catalog(), r.caller.clone())))
-                .collect(),
-        };
         let door = FrontDoorConfig::default();
         let max = ConnectionsMax::find(door.connections_max)?;
-        let (port_first, port_last) = config.endpoint_ports;
-        let relay_config = RelayConfig {
-            address: config.endpoint_address,
-            own_addresses: config.own_endpoint_addresses(),
-            direct: config.direct_connections,
-            port_first,
-            port_last,
-            wait_ms: config.endpoint_wait_ms,
-            all_connections_max: max.relayed,
-            ..RelayConfig::default()
-        };
-        let cancels: Arc<dyn CancelHandler> = Arc::new(cancels);
-        let relay = Relay::start(relay_config, Some(cancels), stop.clone())
-            .context("the relays cannot be started")?;
+        let relay = start_relay(config, regions, max.relayed, stop)?;
         let ports: Arc<dyn EndpointPorts> = Arc::new(relay.clone());
         let direct_connections = relay.is_direct();
         let dns = answer_for_names(layout, config, &relay, stop).await;
@@ -211,9 +218,15 @@ impl Gateway {
             connections_max: max.api,
             ..door
         };
+        let taken = || {
+            format!(
+                "the API cannot listen on {} (--api sets another address)",
+                config.api
+            )
+        };
         let front_door = FrontDoor::bind(door, services, Arc::new(CatalogKeys { views }))
             .await
-            .with_context(|| format!("the API cannot listen on {}", config.api))?
+            .with_context(taken)?
             .with_metrics(metrics);
         let api = front_door.local_addr()?;
         for region in regions {
@@ -237,6 +250,7 @@ impl Gateway {
             dns: self.dns,
             direct_connections: self.direct_connections,
             endpoint_address: Some(config.endpoint_address),
+            is_starting: false,
         }
     }
 

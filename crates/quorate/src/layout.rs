@@ -15,8 +15,9 @@
 //!     nodes/us-east-1a-1/         one node: identity (secret), directory, raft/, members/, node.log
 //! ```
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context;
 use nix::unistd::Uid;
@@ -53,6 +54,18 @@ pub(crate) struct Running {
     /// The address that endpoints share.
     #[serde(default)]
     pub(crate) endpoint_address: Option<IpAddr>,
+    /// Whether the API listens, but its regions take no calls yet.
+    #[serde(default)]
+    pub(crate) is_starting: bool,
+}
+
+impl Running {
+    /// Whether the process still runs: the file outlives it.
+    pub(crate) fn is_alive(&self) -> bool {
+        // After a restart of the machine another program may have its number.
+        i32::try_from(self.pid).is_ok_and(crate::processes::runs)
+            && TcpStream::connect_timeout(&self.api, Duration::from_secs(1)).is_ok()
+    }
 }
 
 impl Layout {
@@ -197,7 +210,7 @@ impl Layout {
 
     pub(crate) fn save_running(&self, running: &Running) -> anyhow::Result<()> {
         let path = self.root.join("up.json");
-        std::fs::write(&path, serde_json::to_vec(running)?)
+        write_secret(&path, &serde_json::to_vec(running)?)
             .with_context(|| format!("cannot write {}", path.display()))
     }
 }

@@ -176,8 +176,8 @@ impl Own {
 /// Says which of a node's stores does not open, and what to do when the disk has damaged it.
 fn cannot_open(folder: &Path) -> String {
     format!(
-        "cannot open {}; if it is damaged, move everything out of the node's folder but `identity` and start the node again: it \
-         gets its copies from the other zones",
+        "cannot open {}. If it is damaged, move everything except `identity` out of the node's folder and start the node again. It \
+         then gets its copies from the other zones",
         folder.display()
     )
 }
@@ -247,6 +247,7 @@ pub(crate) async fn run(
     let rds = rds_agent(&parts)?;
     rds.route(&mut router);
     quorate_control::stay(&mut router);
+    crate::doctor::tell_time(&mut router);
     let segments = own.open_segments(&folder).await?;
     segments.route(&mut router);
     let aurora = aurora_agent(&folder, &config, &rds, &segments, &own, archive.clone());

@@ -76,6 +76,23 @@ impl EngineAccount {
         })
     }
 
+    /// The account that root's engines would run as. Unlike [`EngineAccount::resolve`], this makes none: a missing one owns
+    /// nothing and is in no group.
+    ///
+    /// # Errors
+    /// [`EngineError::Account`] when the account is root itself, or the user database cannot be read.
+    pub fn planned(name: &str) -> Result<EngineAccount, EngineError> {
+        match lookup(name, || User::from_name(name))? {
+            Some(_) => EngineAccount::resolve(Some(name)),
+            None => Ok(EngineAccount {
+                name: name.to_owned(),
+                uid: u32::MAX,
+                gid: u32::MAX,
+                switches: true,
+            }),
+        }
+    }
+
     /// The account's name, as in `/etc/passwd`.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -57,7 +57,7 @@ pub enum EngineError {
         package: String,
     },
     /// A root has no engine that can be run.
-    #[error("`{root}` is no root for engines here: {why}")]
+    #[error("`{root}` is not a usable root for engines: {why}")]
     Root {
         /// The root's folder.
         root: PathBuf,
@@ -114,7 +114,7 @@ pub enum EngineError {
         free_mib: u64,
     },
     /// The engine ended before it accepted connections.
-    #[error("the engine ended before it served ({exit}); its last words:\n{log_tail}")]
+    #[error("the engine ended before it served ({exit}); its log ends with:\n{log_tail}")]
     ExitedEarly {
         /// How it ended.
         exit: String,

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 
 use flate2::read::MultiGzDecoder;
 use oci_client::manifest::OciDescriptor;
-use ruzstd::decoding::StreamingDecoder;
 
 use crate::checked::Checked;
 use crate::error::ImageError;
@@ -95,7 +94,7 @@ pub fn unpack(
         let mut bytes = Checked::new(layer.read()?);
         let unpacked = match &start[..known] {
             [0x1f, 0x8b, ..] => tree.apply(MultiGzDecoder::new(&mut bytes)),
-            [0x28, 0xb5, 0x2f, 0xfd] => match StreamingDecoder::new(&mut bytes) {
+            [0x28, 0xb5, 0x2f, 0xfd] => match zstd::Decoder::new(&mut bytes) {
                 Ok(unpacked) => tree.apply(unpacked),
                 Err(error) => Err(ImageError::Damaged(error.to_string())),
             },

@@ -3,12 +3,14 @@
 //! Owns the spelling of names that cross crates. Must not know what any service does with them.
 
 mod arn;
+mod boxed;
 mod epoch;
 mod names;
 mod time;
 mod window;
 
 pub use arn::{AccountId, Arn};
+pub use boxed::Boxed;
 pub use epoch::{Epoch, Revision};
 pub use names::{NameError, NodeId, RegionName, ZoneName};
 pub use time::UnixMillis;

@@ -1,14 +1,10 @@
 //! What a drill asks of a live region.
 
-use std::future::Future;
-use std::pin::Pin;
-
 use quorate_base::{UnixMillis, ZoneName};
 
 use crate::target::{DatabaseTarget, DrillEngine};
 
-/// A boxed future, so that the traits can be used as objects.
-pub type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub use quorate_base::Boxed;
 
 /// The instance that a drill runs against.
 #[derive(Debug, Clone)]

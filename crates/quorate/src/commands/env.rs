@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use anyhow::Context;
 
 use quorate_base::RegionName;
+use quorate_gateway::front_door::AccessKeyRecord;
 use quorate_region::Identity;
 
-use crate::access_keys::AccessKeyRecord;
 use crate::cli::{CaArgs, EnvArgs};
 use crate::gateway::GatewayRegion;
 use crate::gateways::{self, GatewayRecord};

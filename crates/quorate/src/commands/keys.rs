@@ -5,8 +5,9 @@ use serde::Serialize;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Txn};
+use quorate_gateway::front_door::AccessKeyRecord;
 
-use crate::access_keys::{self, AccessKeyRecord};
+use crate::access_keys;
 use crate::cli::{KeysArgs, KeysCommand, ShowArgs};
 use crate::table::{print_json, print_table, say};
 

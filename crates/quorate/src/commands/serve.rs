@@ -30,6 +30,7 @@ pub(crate) async fn up(args: UpArgs) -> anyhow::Result<()> {
         nodes_per_zone: args.nodes_per_zone,
         config,
         config_path: args.config,
+        example: args.example,
         stop: shutdown::of_region(args.passing)?,
     })
     .await?;
@@ -49,33 +50,43 @@ pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
         Some(folder) => folder,
         None => args.data.layout()?.engines(),
     };
-    let folder = match (args.folder, args.join) {
-        (Some(folder), _) => folder,
-        (None, Some(token)) => join_node(&args.data.layout()?, &token)?,
-        (None, None) => only_node(&args.data.layout()?)?,
+    let folder = match (args.folder, args.join, args.token) {
+        (Some(folder), ..) => folder,
+        (_, Some(token), _) => {
+            let (folder, is_new) = join_node(&args.data.layout()?, &token)?;
+            ensure!(
+                is_new,
+                "this node has joined already: start it without --join (its folder is {})",
+                folder.display()
+            );
+            folder
+        }
+        (_, _, Some(token)) if token.exists() => join_node(&args.data.layout()?, &token)?.0,
+        (_, _, Some(token)) => only_node(&args.data.layout()?)
+            .with_context(|| format!("the token {} is missing", token.display()))?,
+        (None, None, None) => only_node(&args.data.layout()?)?,
     };
     priority::claim_share();
     let stop = shutdown::of_node(args.child)?;
     node::run(folder, added, config, stop).await
 }
 
-fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<PathBuf> {
+/// The folder of the token's node, and whether the token is new to it.
+fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     let identity = read_token(token)?;
     let PeerRole::Node(node) = &identity.role else {
-        bail!("this token makes a gateway, not a node")
+        bail!("this token is for a gateway, not for a node")
     };
     let folder = layout.node(node);
     let file = folder.join("identity");
     // A renewed token takes the place of the one before.
     let renewed = Identity::load(&file).is_ok_and(|known| known.generation < identity.generation);
-    ensure!(
-        renewed || !file.exists(),
-        "{node} has joined already: start it without --join (its identity is {})",
-        file.display()
-    );
-    make_open_folder(&folder)?;
-    identity.save(&file)?;
-    Ok(folder)
+    let is_new = renewed || !file.exists();
+    if is_new {
+        make_open_folder(&folder)?;
+        identity.save(&file)?;
+    }
+    Ok((folder, is_new))
 }
 
 /// The folder of the node that joined here before.
@@ -98,7 +109,7 @@ fn only_node(layout: &Layout) -> anyhow::Result<PathBuf> {
             layout.root().display()
         ),
         _ => bail!(
-            "several nodes lie in {}: give each a --data folder of its own",
+            "{} holds several nodes: give each a --data folder of its own",
             layout.root().display()
         ),
     }
@@ -117,7 +128,7 @@ pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
         let identity = read_token(token)?;
         ensure!(
             matches!(identity.role, PeerRole::Gateway(_)),
-            "this token makes a node, not a gateway"
+            "this token is for a node, not for a gateway"
         );
         let region = identity.map.region.clone();
         make_open_folder(&layout.region(&region))?;

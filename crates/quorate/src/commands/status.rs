@@ -56,7 +56,15 @@ fn show(region: &RegionStatus) {
         "{}: catalog led by {} (term {})\n",
         region.region, region.leader, region.term
     ));
-    let header = ["ZONE", "NODE", "ADDRESS", "STATE", "VOTES", "LAST HEARD"];
+    let header = [
+        "ZONE",
+        "NODE",
+        "ADDRESS",
+        "STATE",
+        "VOTES",
+        "LAST HEARD",
+        "VERSION",
+    ];
     print_table(header, region.nodes.iter().map(node_row).collect());
     if region.resources.is_empty() && region.clusters.is_empty() && region.tables.is_empty() {
         return say("\nno resources yet");
@@ -220,7 +228,7 @@ fn state_of(partition: &PartitionSurvey) -> String {
     told
 }
 
-fn node_row(node: &NodeStatus) -> [String; 6] {
+fn node_row(node: &NodeStatus) -> [String; 7] {
     [
         node.zone.to_string(),
         node.node.to_string(),
@@ -229,6 +237,7 @@ fn node_row(node: &NodeStatus) -> [String; 6] {
         String::from(if node.voter { "yes" } else { "no" }),
         node.silent_ms
             .map_or_else(|| String::from("never"), |ms| format!("{ms} ms ago")),
+        node.version.clone(),
     ]
 }
 

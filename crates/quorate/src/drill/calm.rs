@@ -109,7 +109,7 @@ impl LiveResources {
         ];
         let master = self.region.master();
         let api = self.region.api();
-        api.call(
+        api.rds(
             "CreateDBCluster",
             &[&target[..], &master[..], &[("DatabaseName", "drill")]].concat(),
         )
@@ -120,7 +120,7 @@ impl LiveResources {
                 ("DBInstanceIdentifier", name.as_str()),
                 ("DBInstanceClass", "db.t3.medium"),
             ];
-            api.call("CreateDBInstance", &[&target[..], &more[..]].concat())
+            api.rds("CreateDBInstance", &[&target[..], &more[..]].concat())
                 .await?;
         }
         Ok(())
@@ -138,7 +138,7 @@ impl LiveResources {
         ];
         self.region
             .api()
-            .call_caches("CreateReplicationGroup", &group)
+            .caches("CreateReplicationGroup", &group)
             .await?;
         let available =
             |cache: &Cache| cache.status == quorate_elasticache::model::Status::Available;
@@ -177,15 +177,15 @@ impl LiveResources {
         if self.has_cluster().await {
             for member in &members {
                 tell(
-                    api.call("DeleteDBInstance", &[("DBInstanceIdentifier", member)])
+                    api.rds("DeleteDBInstance", &[("DBInstanceIdentifier", member)])
                         .await,
                 );
             }
             let cluster = [("DBClusterIdentifier", cluster.as_str()), none_kept];
-            tell(api.call("DeleteDBCluster", &cluster).await);
+            tell(api.rds("DeleteDBCluster", &cluster).await);
         }
         let cache = [("ReplicationGroupId", cache.as_str())];
-        tell(api.call_caches("DeleteReplicationGroup", &cache).await);
+        tell(api.caches("DeleteReplicationGroup", &cache).await);
         tell(self.table.remove().await);
         tell(self.region.clean_up(&self.instance.id).await);
     }

@@ -12,8 +12,8 @@ use quorate_drills::{
 };
 use quorate_rds::model::{Event, Instance};
 
+use crate::client::ApiClient;
 use crate::config::Config;
-use crate::drill::api::ApiClient;
 use crate::gateway::GatewayRegion;
 use crate::layout::Layout;
 
@@ -38,15 +38,8 @@ impl LiveRegion {
         engine: DrillEngine,
     ) -> anyhow::Result<LiveRegion> {
         let name = layout.pick_region(None)?;
-        let running = layout
-            .running()
-            .context("no region runs here: start one with `quorate up`")?;
-        let region = GatewayRegion::follow(layout, &name)?;
-        let api = ApiClient {
-            api: running.api,
-            region: name,
-            credentials: layout.credentials()?,
-        };
+        let api = ApiClient::of(layout, name)?;
+        let region = GatewayRegion::follow(layout, &api.region)?;
         let suffix: u32 = rand::rng().random();
         Ok(LiveRegion {
             region,
@@ -92,7 +85,7 @@ impl LiveRegion {
             ("MasterUserPassword", &self.password),
             ("DBName", DATABASE),
         ];
-        self.api.call("CreateDBInstance", &parameters).await?;
+        self.api.rds("CreateDBInstance", &parameters).await?;
         let stored = self
             .region
             .remote
@@ -161,7 +154,7 @@ impl DrillRegion for LiveRegion {
     fn clean_up<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<()>> {
         Box::pin(async move {
             let parameters = [("DBInstanceIdentifier", id), ("SkipFinalSnapshot", "true")];
-            self.api.call("DeleteDBInstance", &parameters).await
+            self.api.rds("DeleteDBInstance", &parameters).await
         })
     }
 }

@@ -1,7 +1,6 @@
 //! Drills against a live region of this machine: the API as any client uses it, faults through the control
 //! socket.
 
-mod api;
 mod calm;
 mod faults;
 mod global;

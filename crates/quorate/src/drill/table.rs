@@ -5,38 +5,26 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
+use http::StatusCode;
 use rand::Rng;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
 
-use quorate_base::{RegionName, UnixMillis, ZoneName};
+use quorate_base::{RegionName, ZoneName};
 use quorate_drills::{Boxed, DrillTable, Freshness, Reply};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_oracle::WriteId;
-use quorate_wire::sigv4::{RequestTime, Scope, Secret, SignedRequest, sign};
 
-use crate::drill::api::ApiClient;
+use crate::client::{ApiClient, Call, Connection};
 use crate::gateway::GatewayRegion;
 use crate::layout::Layout;
 
 /// Longest wait for an answer: longer than the API looks for a leader and waits for a quorum.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// Largest answer that is read.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// How long a table may take to become active.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// The connection of what is not a client's.
-const OWN: u32 = u32::MAX;
 /// How the keys of the ledger's items begin.
 const ROW: &str = "row-";
-
-type Connection = SendRequest<Full<Bytes>>;
 
 /// A table that a drill makes in the region of a data folder.
 pub(crate) struct LiveTable {
@@ -63,19 +51,13 @@ impl LiveTable {
         name: RegionName,
         table: String,
     ) -> anyhow::Result<LiveTable> {
-        let running = layout
-            .running()
-            .context("no region runs here: start one with `quorate up`")?;
-        let region = GatewayRegion::follow(layout, &name)?;
+        let api = ApiClient::of(layout, name)?;
+        let region = GatewayRegion::follow(layout, &api.region)?;
         let routes = Arc::new(Routes::new(region.remote.catalog().view().clone()));
         Ok(LiveTable {
             calls: PartitionCalls::new(region.caller.clone(), routes),
             region,
-            api: ApiClient {
-                api: running.api,
-                region: name,
-                credentials: layout.credentials()?,
-            },
+            api,
             name: table,
             connections: Mutex::default(),
         })
@@ -105,65 +87,13 @@ impl LiveTable {
             .remove(&client);
         let mut connection = match kept {
             Some(connection) if !connection.is_closed() => connection,
-            _ => self.connect().await?,
+            _ => self.api.connect().await?,
         };
-        connection.ready().await?;
-        let body = body.to_string();
-        let mut request = Request::new(Full::new(Bytes::from(body.clone())));
-        *request.method_mut() = Method::POST;
-        *request.headers_mut() = self.headers(operation, &body)?;
-        let response = connection.send_request(request).await?;
-        let status = response.status();
-        let answer = Limited::new(response.into_body(), ANSWER_BYTES_MAX);
-        let answer = answer.collect().await.map_err(anyhow::Error::from_boxed)?;
+        let call = Call::dynamodb(operation, body);
+        let (status, answer) = self.api.send(&mut connection, call).await?;
         let mut connections = self.connections.lock().expect("no holder panics");
         connections.insert(client, connection);
-        Ok((status, serde_json::from_slice(&answer.to_bytes())?))
-    }
-
-    async fn connect(&self) -> anyhow::Result<Connection> {
-        let stream = TcpStream::connect(self.api.api).await?;
-        stream.set_nodelay(true)?;
-        let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(driver);
-        Ok(connection)
-    }
-
-    fn headers(&self, operation: &str, body: &str) -> anyhow::Result<HeaderMap> {
-        let now = RequestTime::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
-        let mut headers = HeaderMap::new();
-        let text = HeaderValue::from_str;
-        headers.insert(header::HOST, text(&self.api.api.to_string())?);
-        let json = HeaderValue::from_static("application/x-amz-json-1.0");
-        headers.insert(header::CONTENT_TYPE, json);
-        let target = format!("DynamoDB_20120810.{operation}");
-        headers.insert("x-amz-target", text(&target)?);
-        headers.insert("x-amz-date", text(&now.to_basic())?);
-        let scope = Scope {
-            access_key: self.api.credentials.access_key_id.clone(),
-            day: now.to_basic().chars().take(8).collect(),
-            region: self.api.region.to_string(),
-            service: String::from("dynamodb"),
-        };
-        let signed = SignedRequest {
-            method: &Method::POST,
-            target: "/",
-            headers: &headers,
-            body: body.as_bytes(),
-        };
-        let secret = Secret::new(self.api.credentials.secret_access_key.clone());
-        let authorization = sign(&signed, &scope, now, &secret)?;
-        headers.insert(header::AUTHORIZATION, text(&authorization)?);
-        Ok(headers)
-    }
-
-    /// A call that has to succeed.
-    async fn ask(&self, operation: &str, body: Value) -> anyhow::Result<Value> {
-        let (status, answer) = self.call(OWN, operation, &body).await?;
-        if !status.is_success() {
-            bail!("{operation}: {status}: {answer}");
-        }
-        Ok(answer)
+        Ok((status, serde_json::from_slice(&answer)?))
     }
 
     async fn make(&self) -> anyhow::Result<()> {
@@ -173,7 +103,7 @@ impl LiveTable {
             "KeySchema": [{"AttributeName": "id", "KeyType": "HASH"}],
             "BillingMode": "PAY_PER_REQUEST",
         });
-        self.ask("CreateTable", table).await?;
+        self.api.dynamodb("CreateTable", table).await?;
         self.wait_active().await
     }
 
@@ -185,7 +115,7 @@ impl LiveTable {
     ) -> anyhow::Result<()> {
         let update =
             json!({"TableName": self.name, "ReplicaUpdates": [{verb: {"RegionName": region}}]});
-        self.ask("UpdateTable", update).await?;
+        self.api.dynamodb("UpdateTable", update).await?;
         self.wait_active().await
     }
 
@@ -193,7 +123,8 @@ impl LiveTable {
         let deadline = tokio::time::Instant::now() + ACTIVE_WITHIN;
         loop {
             let described = self
-                .ask("DescribeTable", json!({"TableName": self.name}))
+                .api
+                .dynamodb("DescribeTable", json!({"TableName": self.name}))
                 .await?;
             if described["Table"]["TableStatus"] == "ACTIVE" {
                 return Ok(());
@@ -230,7 +161,7 @@ impl LiveTable {
         let mut rows = Vec::new();
         let mut scan = json!({"TableName": self.name, "ConsistentRead": true});
         loop {
-            let page = self.ask("Scan", scan.clone()).await?;
+            let page = self.api.dynamodb("Scan", scan.clone()).await?;
             for item in page["Items"].as_array().context("a page has items")? {
                 let id = item["id"]["S"].as_str().context("an item has its key")?;
                 rows.push((
@@ -350,7 +281,7 @@ impl DrillTable for LiveTable {
     fn remove(&self) -> Boxed<'_, anyhow::Result<()>> {
         Box::pin(async move {
             let table = json!({"TableName": self.name});
-            self.ask("DeleteTable", table).await.map(|_| ())
+            self.api.dynamodb("DeleteTable", table).await.map(|_| ())
         })
     }
 }

@@ -2,6 +2,7 @@
 
 mod caches;
 mod clusters;
+mod lacks;
 mod multi_az;
 mod region;
 mod volumes;

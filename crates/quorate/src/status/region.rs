@@ -44,6 +44,8 @@ pub(crate) struct NodeStatus {
     pub(crate) alive: bool,
     pub(crate) voter: bool,
     pub(crate) silent_ms: Option<u64>,
+    /// The version of Quorate that it last started with.
+    pub(crate) version: String,
 }
 
 /// The Sentinels on one node.
@@ -153,6 +155,7 @@ fn node_status<'a>(
         alive: session.is_some_and(|s| s.alive),
         voter: stored.record.voter,
         silent_ms: session.and_then(|s| s.silent_ms),
+        version: stored.record.version,
         node,
     })
 }

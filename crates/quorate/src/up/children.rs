@@ -147,7 +147,7 @@ impl Children {
                 let due = match restart.due {
                     Some(due) => due,
                     None => {
-                        tracing::error!(%node, "a node ended by itself: `quorate logs` tells why");
+                        tracing::error!(%node, "a node ended by itself: `quorate logs` shows why");
                         now + restart.pause_after_run(now)
                     }
                 };

@@ -1,7 +1,8 @@
 //! The life of `quorate up`.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use nix::fcntl::{Flock, FlockArg};
@@ -9,9 +10,10 @@ use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::{NodeId, RegionName};
+use quorate_elasticache::model::Host as CacheHost;
 use quorate_rds::model::Host;
 
-use crate::access_keys;
+use crate::client::ApiClient;
 use crate::config::Config;
 use crate::gateway::{Gateway, GatewayRegion};
 use crate::layout::Layout;
@@ -20,6 +22,7 @@ use crate::region_setup::{ensure_credentials, ensure_region, make_open_folder, m
 use crate::table::say;
 use crate::up::children::Children;
 use crate::up::control::serve_control;
+use crate::{access_keys, example, greeting};
 
 /// Pause before a region's catalog is tried again at the start.
 const RETRY: Duration = Duration::from_millis(20);
@@ -34,18 +37,20 @@ pub(crate) struct UpOptions {
     pub(crate) nodes_per_zone: u32,
     pub(crate) config: Config,
     pub(crate) config_path: Option<PathBuf>,
+    /// Whether the first region gets one resource of each service.
+    pub(crate) example: bool,
     pub(crate) stop: CancellationToken,
 }
 
 /// Runs regions and a gateway until they are to stop.
 pub(crate) async fn run_up(options: UpOptions) -> anyhow::Result<()> {
-    let began = Instant::now();
     let UpOptions {
         layout,
         regions,
         nodes_per_zone,
         config,
         config_path,
+        example,
         stop,
     } = options;
     make_open_folder(layout.root())?;
@@ -74,7 +79,7 @@ pub(crate) async fn run_up(options: UpOptions) -> anyhow::Result<()> {
         &credentials,
         &children,
         &stop,
-        began,
+        example,
     )
     .await;
     watching.abort();
@@ -91,13 +96,13 @@ async fn serve(
     credentials: &crate::layout::Credentials,
     children: &Children,
     stop: &CancellationToken,
-    began: Instant,
+    example: bool,
 ) -> anyhow::Result<()> {
     let control = listen_control(layout)?;
     tokio::spawn(serve_control(control, children.clone()));
     let gateway = Gateway::start(layout, config, regions, stop).await?;
-    let running = gateway.running(config, regions);
-    let api = running.api;
+    let mut running = gateway.running(config, regions);
+    running.is_starting = true;
     layout.save_running(&running)?;
     let serving = tokio::spawn(gateway.run(stop.clone()));
     for region in regions {
@@ -122,7 +127,26 @@ async fn serve(
         linked = link_all(layout, regions) => linked.context("the regions cannot be linked")?,
         () = stop.cancelled() => return Ok(()),
     }
-    greet(layout, regions, api, began);
+    if let Some(first) = regions.first().filter(|_| example) {
+        let api = ApiClient::of(layout, first.name().clone())?;
+        tokio::select! {
+            told = example::fill(&api) => say(&told),
+            () = stop.cancelled() => return Ok(()),
+        }
+    }
+    running.is_starting = false;
+    layout.save_running(&running)?;
+    say(&greeting::of_running(
+        layout,
+        config,
+        &running.regions,
+        running.api,
+    ));
+    if std::io::stdout().is_terminal() {
+        say(
+            "\nRun them in another terminal. Ctrl-C stops everything; the next start brings it back.",
+        );
+    }
     stop.cancelled().await;
     serving.await?;
     Ok(())
@@ -135,7 +159,11 @@ async fn hosts_known(region: &GatewayRegion) {
     let nodes = region.identity.map.nodes.len();
     let mut bell = view.subscribe();
     let all = async {
-        while view.list::<Host>().is_ok_and(|hosts| hosts.len() < nodes) {
+        while view.list::<Host>().is_ok_and(|hosts| hosts.len() < nodes)
+            || view
+                .list::<CacheHost>()
+                .is_ok_and(|hosts| hosts.len() < nodes)
+        {
             if bell.changed().await.is_err() {
                 return;
             }
@@ -143,44 +171,6 @@ async fn hosts_known(region: &GatewayRegion) {
     };
     if tokio::time::timeout(HOSTS_TIMEOUT, all).await.is_err() {
         tracing::warn!(region = %region.name(), "not every node has reported its engines yet");
-    }
-}
-
-fn greet(layout: &Layout, regions: &[GatewayRegion], api: std::net::SocketAddr, began: Instant) {
-    let names: Vec<&str> = regions.iter().map(|r| r.name().as_str()).collect();
-    let data = data_option(layout);
-    let zone = regions
-        .first()
-        .map(|r| r.name().zone('a').to_string())
-        .unwrap_or_default();
-    say(&format!(
-        "Quorate runs {} after {} ms. API: http://{api}\n\n\
-         In another terminal:\n  \
-         eval \"$(quorate env{data})\"       # credentials and endpoint for the aws command line and SDKs\n\n\
-         Then try:\n  \
-         aws rds create-db-instance --db-instance-identifier db1 --engine postgres \\\n      \
-         --db-instance-class db.t3.micro --allocated-storage 20 --multi-az \\\n      \
-         --master-username app --master-user-password secret-123\n  \
-         aws dynamodb create-table --table-name orders --billing-mode PAY_PER_REQUEST \\\n      \
-         --attribute-definitions AttributeName=id,AttributeType=S --key-schema AttributeName=id,KeyType=HASH\n  \
-         aws elasticache create-replication-group --replication-group-id carts --engine redis \\\n      \
-         --replication-group-description carts --cache-node-type cache.t3.micro \\\n      \
-         --num-cache-clusters 3 --automatic-failover-enabled\n  \
-         quorate status{data}\n  \
-         quorate zone kill {zone}{data}\n\n\
-         Ctrl-C stops everything; the next `quorate up` brings it back.",
-        names.join(", "),
-        began.elapsed().as_millis(),
-    ));
-}
-
-/// The option that other commands need to find this data folder.
-fn data_option(layout: &Layout) -> String {
-    let default = Layout::new(None).is_ok_and(|default| default.root() == layout.root());
-    if default {
-        String::new()
-    } else {
-        format!(" --data {}", layout.root().display())
     }
 }
 

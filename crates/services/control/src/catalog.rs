@@ -1,7 +1,5 @@
 //! The catalog as services use it: typed records over whatever carries them.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use quorate_base::Revision;
@@ -14,8 +12,7 @@ use crate::store::{Outcome, Store};
 use crate::txn::Txn;
 use crate::view::View;
 
-/// A boxed future, as backends return them.
-pub type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub use quorate_base::Boxed;
 
 /// What carries a catalog: memory for tests, a Raft replica in a voter, calls to the leader elsewhere.
 pub trait Backend: Send + Sync {

@@ -43,28 +43,30 @@ impl Replica {
     ///
     /// # Errors
     /// `Unavailable` when the log cannot be read.
-    pub async fn open(
-        own: &Voter,
+    pub fn open<'a>(
+        own: &'a Voter,
         voters: Vec<Voter>,
-        folder: &Path,
-        timing: &GroupConfig,
+        folder: &'a Path,
+        timing: &'a GroupConfig,
         lease: LeaseConfig,
         caller: Arc<Caller>,
-    ) -> Result<Arc<Replica>, CatalogError> {
-        let machine = Arc::new(CatalogMachine::default());
-        let group = Group::open(own.id(), timing, folder, caller.clone(), machine.clone())
-            .await
-            .map_err(unavailable)?;
-        Ok(Arc::new(Replica {
-            own: own.node.clone(),
-            group,
-            machine,
-            leader: LeaderCalls::new(caller, voters),
-            lease,
-            term: Mutex::new(None),
-            renewed: Notify::new(),
-            deaths: Deaths::default(),
-        }))
+    ) -> Boxed<'a, Result<Arc<Replica>, CatalogError>> {
+        Box::pin(async move {
+            let machine = Arc::new(CatalogMachine::default());
+            let group = Group::open(own.id(), timing, folder, caller.clone(), machine.clone())
+                .await
+                .map_err(unavailable)?;
+            Ok(Arc::new(Replica {
+                own: own.node.clone(),
+                group,
+                machine,
+                leader: LeaderCalls::new(caller, voters),
+                lease,
+                term: Mutex::new(None),
+                renewed: Notify::new(),
+                deaths: Deaths::default(),
+            }))
+        })
     }
 
     /// Forms the group, if it is not formed yet. Call it once the node answers calls.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::Boxed;
+
 use crate::host::cell::Cell;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{PageId, SegmentId, Stored};
@@ -29,25 +31,27 @@ fn turn_of(segment: &SegmentId) -> u64 {
 
 impl SegmentHost {
     /// Turns records into pages and looks pages over, for ever.
-    pub async fn run_upkeep(self: Arc<Self>) {
-        let mut looks = 0_u64;
-        let mut scrubbed: Option<(usize, PageId)> = None;
-        let mut folded = BTreeMap::new();
-        loop {
-            tokio::time::sleep(LOOK_EVERY).await;
-            looks += 1;
-            for cell in self.cells() {
-                let usage = self.store.usage(&cell.id);
-                let waiting = usage.map_or(0, |usage| usage.waiting_bytes);
-                let is_turn = (looks + turn_of(&cell.id)).is_multiple_of(LOOKS_UNTIL_ALL);
-                let is_due = waiting >= COALESCE_BYTES || is_turn;
-                if is_due && waiting > 0 {
-                    self.coalesce(&cell).await;
+    pub fn run_upkeep(self: Arc<Self>) -> Boxed<'static, ()> {
+        Box::pin(async move {
+            let mut looks = 0_u64;
+            let mut scrubbed: Option<(usize, PageId)> = None;
+            let mut folded = BTreeMap::new();
+            loop {
+                tokio::time::sleep(LOOK_EVERY).await;
+                looks += 1;
+                for cell in self.cells() {
+                    let usage = self.store.usage(&cell.id);
+                    let waiting = usage.map_or(0, |usage| usage.waiting_bytes);
+                    let is_turn = (looks + turn_of(&cell.id)).is_multiple_of(LOOKS_UNTIL_ALL);
+                    let is_due = waiting >= COALESCE_BYTES || is_turn;
+                    if is_due && waiting > 0 {
+                        self.coalesce(&cell).await;
+                    }
                 }
+                scrubbed = self.scrub(scrubbed).await;
+                folded = self.fold(folded).await;
             }
-            scrubbed = self.scrub(scrubbed).await;
-            folded = self.fold(folded).await;
-        }
+        })
     }
 
     /// Turns every record into pages that may be, at once.

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::Boxed;
+
 use crate::calls::{PULL, PullFrom, Pulled, PulledRecords, SegmentError};
 use crate::host::cell::{Cell, disk};
 use crate::host::fill::CALL_TIMEOUT;
@@ -16,21 +18,23 @@ const PULLED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {
     /// Has segments that lack records pull them from their peers, for ever.
-    pub async fn run_gossip(self: Arc<Self>) {
-        loop {
-            for cell in self.cells() {
-                let mut state = cell.lock();
-                let lacks = state.trouble.is_none() && state.core.lacks_records();
-                if lacks && !state.pulling {
-                    state.pulling = true;
-                    tokio::spawn(self.clone().pull(cell.clone()));
+    pub fn run_gossip(self: Arc<Self>) -> Boxed<'static, ()> {
+        Box::pin(async move {
+            loop {
+                for cell in self.cells() {
+                    let mut state = cell.lock();
+                    let lacks = state.trouble.is_none() && state.core.lacks_records();
+                    if lacks && !state.pulling {
+                        state.pulling = true;
+                        tokio::spawn(self.clone().pull(cell.clone()));
+                    }
+                }
+                tokio::select! {
+                    () = self.lacking.notified() => {}
+                    () = tokio::time::sleep(LOOK_EVERY) => {}
                 }
             }
-            tokio::select! {
-                () = self.lacking.notified() => {}
-                () = tokio::time::sleep(LOOK_EVERY) => {}
-            }
-        }
+        })
     }
 
     /// Asks one peer after the other until nothing is lacking, or none had anything.

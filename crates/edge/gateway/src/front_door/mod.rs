@@ -12,6 +12,7 @@
 
 mod answer;
 mod body;
+mod catalog_keys;
 mod config;
 mod exchange;
 mod finished;
@@ -24,6 +25,7 @@ mod sts;
 #[cfg(test)]
 mod tests;
 
+pub use catalog_keys::{AccessKeyRecord, CatalogKeys};
 pub use config::FrontDoorConfig;
 pub use keys::{AccessKey, AccessKeys};
 pub use pages::MetricsPage;

@@ -13,6 +13,7 @@ use http_body_util::Full;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use quorate_base::Boxed;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::Service;
 use quorate_wire::sigv4::Verifier;
@@ -95,7 +96,11 @@ impl FrontDoor {
     }
 
     /// Serves until `shutdown`; requests under way are then answered, within a bound.
-    pub async fn run(self, shutdown: CancellationToken) {
+    pub fn run(self, shutdown: CancellationToken) -> Boxed<'static, ()> {
+        Box::pin(self.accept(shutdown))
+    }
+
+    async fn accept(self, shutdown: CancellationToken) {
         let FrontDoor { listener, hall } = self;
         let hall = Arc::new(hall);
         let places = Places::new(hall.config.connections_max);

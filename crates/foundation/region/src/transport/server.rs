@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use webpki::EndEntityCert;
 
-use quorate_base::{NodeId, RegionName};
+use quorate_base::{Boxed, NodeId, RegionName};
 
 use super::answering::Answering;
 use super::duplex;
@@ -181,29 +181,31 @@ impl RpcServer {
     }
 
     /// Answers calls until the future is dropped.
-    pub async fn serve(self, mut router: Router) {
-        let door = match Door::open() {
-            Ok(door) => Some(door),
-            Err(e) => {
-                tracing::warn!(error = %e, "processes of this host are called over TLS");
-                None
+    pub fn serve(self, mut router: Router) -> Boxed<'static, ()> {
+        Box::pin(async move {
+            let door = match Door::open() {
+                Ok(door) => Some(door),
+                Err(e) => {
+                    tracing::warn!(error = %e, "processes of this host are called over TLS");
+                    None
+                }
+            };
+            if let Some(door) = door.clone() {
+                router.offer_to_neighbours(near::METHOD);
+                router.on(near::METHOD, move |requester, (): ()| {
+                    std::future::ready(door.expect(requester))
+                });
             }
-        };
-        if let Some(door) = door.clone() {
-            router.offer_to_neighbours(near::METHOD);
-            router.on(near::METHOD, move |requester, (): ()| {
-                std::future::ready(door.expect(requester))
+            let answering = Arc::new(Answers {
+                router: Arc::new(router),
+                directory: self.directory.clone(),
             });
-        }
-        let answering = Arc::new(Answers {
-            router: Arc::new(router),
-            directory: self.directory.clone(),
-        });
-        let near = serve_near(door, answering.clone());
-        tokio::select! {
-            () = self.serve_far(answering) => {}
-            () = near => {}
-        }
+            let near = serve_near(door, answering.clone());
+            tokio::select! {
+                () = self.serve_far(answering) => {}
+                () = near => {}
+            }
+        })
     }
 
     async fn serve_far(&self, answers: Arc<Answers>) {

@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use quorate_base::UnixMillis;
+use quorate_base::{Boxed, UnixMillis};
 use quorate_control::{CatalogError, Mirror, Replica, View};
 
 use crate::backups::error::JobError;
@@ -120,29 +120,31 @@ impl Records {
 }
 
 /// Backs tables up, restores, exports and imports them, whenever this node's voter leads the catalog; until the future is dropped.
-pub async fn run_backups(voter: Arc<Replica>, site: Site) {
-    match tokio::fs::remove_dir_all(&site.scratch).await {
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            tracing::warn!(%error, "temporary files of earlier backups could not be removed")
+pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
+    Box::pin(async move {
+        match tokio::fs::remove_dir_all(&site.scratch).await {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                tracing::warn!(%error, "temporary files of earlier backups could not be removed")
+            }
+            _ => {}
         }
-        _ => {}
-    }
-    let site = Arc::new(site);
-    let mut bell = site.catalog.view().subscribe();
-    let (mut records, mut steps) = (Records::default(), BTreeMap::new());
-    loop {
-        bell.mark_unchanged();
-        match voter.sessions().map(|_| records.due(site.catalog.view())) {
-            Ok(Ok(due)) => begin_steps(&site, due, &mut steps),
-            Ok(Err(error)) => tracing::warn!(%error, "backups of tables cannot be read"),
-            // Another voter leads.
-            Err(_) => steps.clear(),
+        let site = Arc::new(site);
+        let mut bell = site.catalog.view().subscribe();
+        let (mut records, mut steps) = (Records::default(), BTreeMap::new());
+        loop {
+            bell.mark_unchanged();
+            match voter.sessions().map(|_| records.due(site.catalog.view())) {
+                Ok(Ok(due)) => begin_steps(&site, due, &mut steps),
+                Ok(Err(error)) => tracing::warn!(%error, "backups of tables cannot be read"),
+                // Another voter leads.
+                Err(_) => steps.clear(),
+            }
+            tokio::select! {
+                _ = bell.changed() => {}
+                () = tokio::time::sleep(LOOK_EVERY) => {}
+            }
         }
-        tokio::select! {
-            _ = bell.changed() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
-        }
-    }
+    })
 }
 
 /// Ends the steps of jobs that are over, and begins others: first of the job that has waited longest.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
+use quorate_base::Boxed;
 use quorate_control::{LinkError, Mirror, Replica};
 use quorate_dynamo_global::{Envoy, Group, Heard, MemberState, Members, Rounds, Standing, Trouble};
 use quorate_dynamo_store::{MemberId, Time};
@@ -22,43 +23,46 @@ const ROUND_EVERY: Duration = Duration::from_secs(3);
 const ROUND_SOON: Duration = Duration::from_millis(200);
 
 /// Keeps an envoy for each global table, until the future is dropped.
-pub async fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) {
-    let view = region.catalog.view();
-    let (mut bell, mut tables, mut envoys) = (
-        view.subscribe(),
-        Mirror::<TableRecord>::default(),
-        BTreeMap::new(),
-    );
-    loop {
-        bell.mark_unchanged();
-        let mut before = std::mem::take(&mut envoys);
-        if voter.sessions().is_ok() {
-            if let Err(error) = tables.refresh(view) {
-                tracing::warn!(%error, "global tables cannot be read");
+pub fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) -> Boxed<'static, ()> {
+    Box::pin(async move {
+        let view = region.catalog.view();
+        let (mut bell, mut tables, mut envoys) = (
+            view.subscribe(),
+            Mirror::<TableRecord>::default(),
+            BTreeMap::new(),
+        );
+        loop {
+            bell.mark_unchanged();
+            let mut before = std::mem::take(&mut envoys);
+            if voter.sessions().is_ok() {
+                if let Err(error) = tables.refresh(view) {
+                    tracing::warn!(%error, "global tables cannot be read");
+                }
+                for table in tables.iter() {
+                    let Some(own) = table.record.global.as_ref().map(|global| global.group.own)
+                    else {
+                        continue;
+                    };
+                    let begin = || {
+                        AbortOnDropHandle::new(tokio::spawn(
+                            TableEnvoy {
+                                region: region.clone(),
+                                name: table.id.clone(),
+                                own,
+                            }
+                            .run(),
+                        ))
+                    };
+                    envoys.insert(own, before.remove(&own).unwrap_or_else(begin));
+                }
             }
-            for table in tables.iter() {
-                let Some(own) = table.record.global.as_ref().map(|global| global.group.own) else {
-                    continue;
-                };
-                let begin = || {
-                    AbortOnDropHandle::new(tokio::spawn(
-                        TableEnvoy {
-                            region: region.clone(),
-                            name: table.id.clone(),
-                            own,
-                        }
-                        .run(),
-                    ))
-                };
-                envoys.insert(own, before.remove(&own).unwrap_or_else(begin));
+            drop(before);
+            tokio::select! {
+                _ = bell.changed() => {}
+                () = sleep(LOOK_EVERY) => {}
             }
         }
-        drop(before);
-        tokio::select! {
-            _ = bell.changed() => {}
-            () = sleep(LOOK_EVERY) => {}
-        }
-    }
+    })
 }
 
 struct TableEnvoy {

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
+use quorate_base::Boxed;
 use quorate_consensus::{GroupError, GroupId, Host, Origin, Voter, voter_id};
 use quorate_control::{Catalog, CatalogError, Links, OnEnd, Txn};
 use quorate_dynamo_store::{Partition, PartitionId, Store, StoreError};
@@ -90,44 +91,46 @@ impl PartitionHost {
     ///
     /// # Errors
     /// When one of the two cannot be read.
-    pub async fn open(
+    pub fn open(
         config: HostConfig,
         catalog: Catalog,
         caller: Arc<Caller>,
-    ) -> Result<Arc<PartitionHost>, HostError> {
-        let home = home::open(&config.folder)?;
-        let store = Store::open(&home::items_folder(&config.folder))?;
-        let log = home::log_folder(&config.folder);
-        let groups = quorate_consensus::HostConfig {
-            follower_delay: config.eventual_delay,
-            ..Default::default()
-        };
-        let groups = Host::open(config.own.clone(), &log, groups, caller.clone());
-        let groups = groups.await?;
-        let leftovers = leftovers(&store, &groups)?;
-        let routes = Arc::new(Routes::new(catalog.view().clone()));
-        let calls = Arc::new(PartitionCalls::new(caller, routes));
-        let (splits, split_done) = mpsc::unbounded_channel();
-        Ok(Arc::new(PartitionHost {
-            config,
-            region: Arc::new(Region {
-                catalog: catalog.clone(),
-                calls: calls.clone(),
-                links: Links::new(catalog.view().clone()),
-            }),
-            calls,
-            catalog,
-            groups,
-            store,
-            home,
-            replicas: Arc::default(),
-            leftovers: Mutex::new(leftovers),
-            bells: Bells {
-                splits,
-                work: Arc::new(Notify::new()),
-            },
-            split_done: Mutex::new(Some(split_done)),
-        }))
+    ) -> Boxed<'static, Result<Arc<PartitionHost>, HostError>> {
+        Box::pin(async move {
+            let home = home::open(&config.folder)?;
+            let store = Store::open(&home::items_folder(&config.folder))?;
+            let log = home::log_folder(&config.folder);
+            let groups = quorate_consensus::HostConfig {
+                follower_delay: config.eventual_delay,
+                ..Default::default()
+            };
+            let groups = Host::open(config.own.clone(), &log, groups, caller.clone());
+            let groups = groups.await?;
+            let leftovers = leftovers(&store, &groups)?;
+            let routes = Arc::new(Routes::new(catalog.view().clone()));
+            let calls = Arc::new(PartitionCalls::new(caller, routes));
+            let (splits, split_done) = mpsc::unbounded_channel();
+            Ok(Arc::new(PartitionHost {
+                config,
+                region: Arc::new(Region {
+                    catalog: catalog.clone(),
+                    calls: calls.clone(),
+                    links: Links::new(catalog.view().clone()),
+                }),
+                calls,
+                catalog,
+                groups,
+                store,
+                home,
+                replicas: Arc::default(),
+                leftovers: Mutex::new(leftovers),
+                bells: Bells {
+                    splits,
+                    work: Arc::new(Notify::new()),
+                },
+                split_done: Mutex::new(Some(split_done)),
+            }))
+        })
     }
 
     /// Answers the calls of other processes.
@@ -219,43 +222,45 @@ impl PartitionHost {
     }
 
     /// Keeps the replicas as the catalog says, and does what leaders do by themselves; until `stop`.
-    pub async fn run(self: Arc<Self>, stop: CancellationToken) {
-        let mut split_done = self
-            .split_done
-            .lock()
-            .expect("no holder panics")
-            .take()
-            .expect("a host runs once");
-        let mut bell = self.catalog.view().subscribe();
-        let mut known = Known::default();
-        let reach = Reach {
-            own: self.config.own.node.clone(),
-            catalog: self.catalog.clone(),
-            calls: self.calls.clone(),
-            region: self.region.clone(),
-            replicas: self.replicas.clone(),
-            eventual_delay: self.config.eventual_delay,
-            stream_retention: self.config.stream_retention,
-        };
-        let (bytes, heat) = (self.config.split_bytes, self.config.split_heat);
-        let mut duties = Duties::new(reach, self.bells.work.clone(), bytes, heat);
-        let telling = tokio::spawn(self.clone().tell_home());
-        loop {
-            bell.mark_unchanged();
-            if let Err(e) = self.look(&mut known).await {
-                tracing::warn!(error = %e, "the partitions that the catalog assigns could not be started");
+    pub fn run(self: Arc<Self>, stop: CancellationToken) -> Boxed<'static, ()> {
+        Box::pin(async move {
+            let mut split_done = self
+                .split_done
+                .lock()
+                .expect("no holder panics")
+                .take()
+                .expect("a host runs once");
+            let mut bell = self.catalog.view().subscribe();
+            let mut known = Known::default();
+            let reach = Reach {
+                own: self.config.own.node.clone(),
+                catalog: self.catalog.clone(),
+                calls: self.calls.clone(),
+                region: self.region.clone(),
+                replicas: self.replicas.clone(),
+                eventual_delay: self.config.eventual_delay,
+                stream_retention: self.config.stream_retention,
+            };
+            let (bytes, heat) = (self.config.split_bytes, self.config.split_heat);
+            let mut duties = Duties::new(reach, self.bells.work.clone(), bytes, heat);
+            let telling = tokio::spawn(self.clone().tell_home());
+            loop {
+                bell.mark_unchanged();
+                if let Err(e) = self.look(&mut known).await {
+                    tracing::warn!(error = %e, "the partitions that the catalog assigns could not be started");
+                }
+                duties.look(&known);
+                tokio::select! {
+                    _ = bell.changed() => {}
+                    Some(done) = split_done.recv() => self.start_right_half(done).await,
+                    () = self.bells.work.notified() => {}
+                    () = tokio::time::sleep(LOOK_EVERY) => {}
+                    () = stop.cancelled() => break,
+                }
             }
-            duties.look(&known);
-            tokio::select! {
-                _ = bell.changed() => {}
-                Some(done) = split_done.recv() => self.start_right_half(done).await,
-                () = self.bells.work.notified() => {}
-                () = tokio::time::sleep(LOOK_EVERY) => {}
-                () = stop.cancelled() => break,
-            }
-        }
-        telling.abort();
-        self.groups.shutdown().await;
+            telling.abort();
+            self.groups.shutdown().await;
+        })
     }
 
     /// Tells the catalog what the replicas here are made in; until it is told.

@@ -1,0 +1,65 @@
+//! `doctor` and `greet`: what this machine can do, and how to begin.
+
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use crate::cli::{DoctorArgs, GreetArgs};
+use crate::config::Config;
+use crate::doctor::{Finding, Level, examine};
+use crate::greeting;
+use crate::table::{print_json, say};
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// Prints all findings. The exit status is 1 if one of them keeps Quorate from working.
+pub(crate) async fn doctor(args: DoctorArgs) -> anyhow::Result<ExitCode> {
+    let mut config = Config::load(args.config.as_deref())?;
+    config.api = args.api.unwrap_or(config.api);
+    let findings = examine(&args.data.layout()?, &config).await;
+    let count = |level| findings.iter().filter(|f| f.level == level).count();
+    let problems = count(Level::Problem);
+    if args.json {
+        print_json(&findings)?;
+    } else {
+        findings.iter().for_each(show);
+        say(match (problems, count(Level::Warning)) {
+            (0, 0) => "\nThis machine has everything that Quorate needs.",
+            (0, _) => "\nQuorate can run here. The warnings say what is missing.",
+            _ => "\nQuorate cannot work here until the problems are solved.",
+        });
+    }
+    Ok(ExitCode::from(u8::from(problems > 0)))
+}
+
+fn show(finding: &Finding) {
+    let level = match finding.level {
+        Level::Ok => "ok",
+        Level::Warning => "warning",
+        Level::Problem => "PROBLEM",
+    };
+    say(&format!(
+        "{level:<8} {:<12} {}",
+        finding.check, finding.found
+    ));
+    if let Some(remedy) = &finding.remedy {
+        say(&format!("{:<21} {remedy}", ""));
+    }
+}
+
+/// Prints the greeting of a `quorate up` that runs elsewhere, as under systemd.
+pub(crate) async fn greet(args: GreetArgs) -> anyhow::Result<()> {
+    let config = Config::load(args.config.as_deref())?;
+    let layout = args.data.layout()?;
+    let (began, patience) = (Instant::now(), Duration::from_secs(args.wait));
+    let greeting = loop {
+        match layout.running() {
+            Some(running) if running.is_alive() && !running.is_starting => {
+                break greeting::of_running(&layout, &config, &running.regions, running.api);
+            }
+            _ if began.elapsed() >= patience => break greeting::of_stopped(&layout, &config),
+            _ => tokio::time::sleep(LOOK_EVERY).await,
+        }
+    };
+    say(&greeting);
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! `wait`: until a region has all its nodes and copies.
+
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+
+use crate::cli::WaitArgs;
+use crate::gateway::GatewayRegion;
+use crate::status::region_status;
+use crate::table::say;
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Longer than a lease: a node that has just stopped counts as alive until its lease ends.
+const WHOLE_FOR: Duration = Duration::from_secs(3);
+
+/// Returns when every region of the data folder can lose a zone again.
+pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
+    let layout = args.data.layout()?;
+    layout.pick_region(None)?;
+    let follow = |name| GatewayRegion::follow(&layout, &name);
+    let regions: anyhow::Result<Vec<_>> = layout.regions().into_iter().map(follow).collect();
+    let (regions, began) = (regions?, Instant::now());
+    let mut whole_since = None;
+    loop {
+        let lacks = lacks(&regions).await;
+        if lacks.is_empty() {
+            if whole_since.get_or_insert_with(Instant::now).elapsed() >= WHOLE_FOR {
+                say("All nodes are up, and all copies are in sync.");
+                return Ok(());
+            }
+        } else if began.elapsed() >= Duration::from_secs(args.timeout) {
+            let lacks = lacks.join("\n  ");
+            bail!(
+                "the region is not whole after {} s:\n  {lacks}",
+                args.timeout
+            );
+        } else {
+            whole_since = None;
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn lacks(regions: &[GatewayRegion]) -> Vec<String> {
+    let mut lacks = Vec::new();
+    for region in regions {
+        let name = region.name();
+        match region_status(name, &region.remote, Some(&region.surveyor())).await {
+            Ok(status) => {
+                let joined = |id| status.nodes.iter().any(|node| node.node == id);
+                let voters = region.identity.map.voters();
+                let absent = voters.filter(|voter| !joined(voter.id.clone()));
+                lacks.extend(absent.map(|voter| format!("The node {} has not joined.", voter.id)));
+                lacks.extend(status.lacks());
+            }
+            Err(why) => lacks.push(format!("{name} does not answer: {why:#}.")),
+        }
+    }
+    lacks
+}

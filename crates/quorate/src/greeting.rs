@@ -1,0 +1,131 @@
+//! What a newcomer reads first: that the region runs, what the host lacks, and what to type next.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use quorate_base::RegionName;
+
+use crate::config::Config;
+use crate::doctor::{self, Level};
+use crate::layout::Layout;
+
+/// The greeting of regions that run.
+pub(crate) fn of_running(
+    layout: &Layout,
+    config: &Config,
+    regions: &[RegionName],
+    api: SocketAddr,
+) -> String {
+    let names: Vec<&str> = regions.iter().map(RegionName::as_str).collect();
+    let (quorate, data) = (program(), data_option(layout));
+    let steps = [
+        (
+            format!("eval \"$({quorate} env{data})\""),
+            "point the aws command line and SDKs here",
+        ),
+        (
+            format!("{quorate} status{data}"),
+            "show zones and resources",
+        ),
+        (
+            format!("{quorate} drill multi-az{data}"),
+            "kill a database's zone under load, and count",
+        ),
+        (
+            format!("{quorate} doctor{data}"),
+            "check what this machine can do",
+        ),
+    ];
+    let width = steps.iter().map(|(command, _)| command.len()).max();
+    let width = width.unwrap_or_default();
+    let steps = steps.map(|(command, what)| format!("  {command:<width$}  # {what}"));
+    format!(
+        "{}Quorate runs {}. API: http://{api}\n\nNext steps:\n{}",
+        lacks(layout, config),
+        names.join(", "),
+        steps.join("\n"),
+    )
+}
+
+/// The greeting of a host on which nothing runs.
+pub(crate) fn of_stopped(layout: &Layout, config: &Config) -> String {
+    let (quorate, data) = (program(), data_option(layout));
+    format!(
+        "{}Quorate does not run. Start a region with `{quorate} up{data}`. `{quorate} doctor{data}` checks this machine.",
+        lacks(layout, config)
+    )
+}
+
+/// A line for each engine that is missing, and for Aurora if it cannot run.
+fn lacks(layout: &Layout, config: &Config) -> String {
+    let mut findings = doctor::engines(layout, config);
+    findings.push(doctor::aurora());
+    let lines: String = findings
+        .iter()
+        .filter(|finding| finding.level != Level::Ok)
+        .map(|finding| format!("{}\n", finding.sentences()))
+        .collect();
+    if lines.is_empty() {
+        lines
+    } else {
+        lines + "\n"
+    }
+}
+
+/// The words that run this program from the user's shell.
+fn program() -> String {
+    let paths = std::env::var_os("PATH").unwrap_or_default();
+    let on_path =
+        std::env::split_paths(&paths).find_map(|folder| folder.join("quorate").canonicalize().ok());
+    let name = match std::env::current_exe() {
+        Ok(own) if Some(&own) != on_path.as_ref() => {
+            let here = std::env::current_dir().unwrap_or_default();
+            match own.strip_prefix(here) {
+                Ok(below) => shell_word(&Path::new(".").join(below)),
+                Err(_) => shell_word(&own),
+            }
+        }
+        _ => String::from("quorate"),
+    };
+    // The data folder then belongs to root.
+    match std::env::var_os("SUDO_USER") {
+        Some(_) if nix::unistd::Uid::effective().is_root() => format!("sudo {name}"),
+        _ => name,
+    }
+}
+
+/// The option that other commands need to find this data folder.
+fn data_option(layout: &Layout) -> String {
+    if Layout::new(None).is_ok_and(|default| default.root() == layout.root()) {
+        String::new()
+    } else {
+        format!(" --data {}", shell_word(layout.root()))
+    }
+}
+
+/// A path as one word of a shell.
+fn shell_word(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-+".contains(letter);
+    if text.chars().all(is_plain) {
+        text.into_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_stays_one_word_of_the_shell() {
+        for (path, word) in [
+            ("/srv/quorate-1", "/srv/quorate-1"),
+            ("/my data/$HOME", "'/my data/$HOME'"),
+            ("/it's", r"'/it'\''s'"),
+        ] {
+            assert_eq!(shell_word(Path::new(path)), word);
+        }
+    }
+}
