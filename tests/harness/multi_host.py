@@ -5,7 +5,7 @@ import subprocess
 
 from . import ports
 from .poll import until
-from .region import _die_with_the_tests, BINARY, START_S, STOP_S, Region
+from .region import _die_with_the_tests, START_S, STOP_S, Region
 
 ZONES = ("a", "b", "c")
 
@@ -40,7 +40,7 @@ class MultiHost(Region):
         return self.folder / f"{name}.token"
 
     def on(self, folder, *args):
-        command = [BINARY, *map(str, args), "--data", folder]
+        command = [self.binary, *map(str, args), "--data", folder]
         result = subprocess.run(command, capture_output=True, text=True, timeout=60)
         assert result.returncode == 0, f"{args}: {result.stdout}{result.stderr}"
         return result.stdout
@@ -66,7 +66,7 @@ class MultiHost(Region):
         # Folders must let the engines' account through, as those that `quorate up` makes do.
         with self.log_of(name).open("wb") as log:
             self.processes[name] = subprocess.Popen(
-                [BINARY, *map(str, args), "--config", self.config],
+                [self.binary, *map(str, args), "--config", self.config],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=subprocess.STDOUT,

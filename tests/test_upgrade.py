@@ -1,0 +1,59 @@
+"""An upgrade as docs/multi-host.md describes it: one host after another, while clients write to every service."""
+
+import os
+from pathlib import Path
+
+import pytest
+from harness.multi_host import ZONES, MultiHost
+from harness.region import BINARY, ROOT
+from harness.soak_load import Load
+
+PREVIOUS = Path(os.environ.get("QUORATE_PREVIOUS", ROOT / "target" / "previous" / "quorate"))
+WHOLE_S = 240
+
+
+@pytest.fixture
+def hosts():
+    hosts = MultiHost(standby_replace_after_ms=60_000)
+    try:
+        yield hosts
+    finally:
+        print(hosts.log_tail())
+        hosts.close()
+
+
+@pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="needs /dev/fuse, for Aurora")
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("older", "order"),
+    [
+        pytest.param(BINARY, [*ZONES, "gw1"], id="same-program"),
+        pytest.param(PREVIOUS, [*ZONES, "gw1"], id="previous-nodes-first"),
+        pytest.param(PREVIOUS, ["gw1", *ZONES], id="previous-gateway-first"),
+    ],
+)
+def test_hosts_are_changed_one_after_another_and_nothing_is_lost(hosts, older, order):
+    assert older.exists(), f"{older} is missing: run `make previous`"
+    hosts.binary = older
+    hosts.lay_out()
+    for zone in ZONES:
+        hosts.start_node(zone, join=True)
+    hosts.start_gateway("gw1", join=True)
+    hosts.run("keys", "create")
+    load = Load(hosts)
+    load.make()
+
+    hosts.binary = BINARY
+    hosts.run("wait", "--timeout", WHOLE_S, within=WHOLE_S + 30)
+    load.begin()
+    try:
+        for name in order:
+            load.wait_writes()
+            hosts.stop_process(name)
+            (hosts.start_node if name in ZONES else hosts.start_gateway)(name)
+            hosts.run("wait", "--timeout", WHOLE_S, within=WHOLE_S + 30)
+        load.wait_writes()
+    finally:
+        acknowledged = load.end()
+    assert all(acknowledged.values())
+    assert not [log.name for log in hosts.folder.glob("*.log") if "unreadable" in log.read_text(errors="replace")]
