@@ -9,11 +9,14 @@ PYTEST_ARGS :=
 BENCH_ARGS :=
 # What `make build` compiles.
 BUILT = --package quorate
+# The program that goes into packages: the release build, unless QUORATE_BIN names another.
+PACKED = $(or $(QUORATE_BIN),$(TARGET)/release/quorate)
+DIST := $(TARGET)/dist
 # How long `make unit` lets each fuzzer go on.
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build test test-all quick install lint tidy applications roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -26,11 +29,24 @@ up: ## Install what is missing, build, run a region in the foreground (ARGS="--r
 build: ## Build the program as the tests run it.
 	cargo build $(BUILT)
 
+packed:
+	@scripts/install pack
+	$(if $(QUORATE_BIN),,cargo build --release --locked --package quorate)
+
+deb: packed ## The Debian package and its debug symbols, in target/dist.
+	@scripts/deb $(PACKED) $(DIST)
+
+archive: packed ## The archive for other Linuxes and its debug symbols, in target/dist.
+	@scripts/archive $(PACKED) $(DIST)
+
+image: packed ## The container image, from the Debian package, with buildah, podman or docker.
+	@package=$$(scripts/deb $(PACKED) $(DIST)) && scripts/image "$$package"
+
 # Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
 # Roots wait for downloads, and the last crates leave a processor idle: they are made side by side.
-test: install tidy $(VENV)/ready ## Install what is missing, then run every check, and the tests but for tests/long.txt.
+test: install tidy ## Install what is missing, then run every check, and the tests but for tests/long.txt.
 	@$(MAKE) --no-print-directory roots & beside=$$!; \
 		$(LINTED) $(MAKE) --no-print-directory build BUILT='--workspace --all-targets'; built=$$?; \
 		wait $$beside && exit $$built
@@ -43,27 +59,31 @@ test-all: install applications ## The same with the long tests: before a release
 install:
 	@scripts/install test
 
-lint: tidy clippy ## Formatting, clippy with warnings denied, the repository's own rules.
+lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, shellcheck, the repository's own rules.
 
 # Applications that some tests build: it takes minutes, which their time limits do not allow for.
 applications:
 	cargo build --quiet --locked --manifest-path examples/caches/Cargo.toml --target-dir $(TARGET)/examples
 	cargo build --quiet --locked --manifest-path tests/rust-sdk/Cargo.toml --target-dir $(TARGET)/rust-sdk
 
-# Engines of another release of Debian, which some tests add to regions: tests themselves reach no network.
+# Engines of another release of Debian, which some tests add to regions, and a Debian for the package: tests themselves reach no network.
 roots:
 	@scripts/engine-root $(TARGET)/engine-roots/trixie trixie \
 		postgresql-17,mariadb-server,redis-server,valkey-server,memcached
 	@scripts/engine-root $(TARGET)/engine-roots/sid sid mysql-server-core,mysql-client-core
+	@scripts/debian-root $(TARGET)/debian-root
 
 clippy:
 	cargo clippy --workspace --all-targets -- -D warnings
 
-tidy:
+tidy: $(VENV)/ready
 	cargo fmt --all --check
 	cargo fmt --manifest-path tests/rust-sdk/Cargo.toml --check
 	cargo fmt --manifest-path examples/caches/Cargo.toml --check
 	cargo xtask tidy
+	$(VENV)/bin/ruff check --quiet
+	$(VENV)/bin/ruff format --check --quiet
+	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging)
 
 # Building cargo-nextest takes longer than the tests gain by it, so it is used where it is there. They wait more than they compute.
 unit: ## The tests of the crates.
