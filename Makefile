@@ -9,14 +9,14 @@ PYTEST_ARGS :=
 BENCH_ARGS :=
 # What `make build` compiles.
 BUILT = --package quorate
-# The program that goes into packages: the release build, unless QUORATE_BIN names another.
-PACKED = $(or $(QUORATE_BIN),$(TARGET)/release/quorate)
-DIST := $(TARGET)/dist
+# The program that goes into packages: that of the profile dist, unless QUORATE_BIN names another.
+PACKED = $(or $(QUORATE_BIN),$(TARGET)/dist/quorate)
+PACKAGES := $(TARGET)/packages
 # How long `make unit` lets each fuzzer go on.
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -31,16 +31,16 @@ build: ## Build the program as the tests run it.
 
 packed:
 	@scripts/install pack
-	$(if $(QUORATE_BIN),,cargo build --release --locked --package quorate)
+	$(if $(QUORATE_BIN),,cargo build --profile dist --locked --package quorate)
 
-deb: packed ## The Debian package and its debug symbols, in target/dist.
-	@scripts/deb $(PACKED) $(DIST)
+deb: packed ## The Debian package and its debug symbols, in target/packages.
+	@scripts/deb $(PACKED) $(PACKAGES)
 
-archive: packed ## The archive for other Linuxes and its debug symbols, in target/dist.
-	@scripts/archive $(PACKED) $(DIST)
+archive: packed ## The archive for other Linuxes and its debug symbols, in target/packages.
+	@scripts/archive $(PACKED) $(PACKAGES)
 
 image: packed ## The container image, from the Debian package, with buildah, podman or docker.
-	@package=$$(scripts/deb $(PACKED) $(DIST)) && scripts/image "$$package"
+	@package=$$(scripts/deb $(PACKED) $(PACKAGES)) && scripts/image "$$package"
 
 # Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
@@ -53,7 +53,7 @@ test: install tidy ## Install what is missing, then run every check, and the tes
 	@$(LINTED) scripts/in-memory $(MAKE) --no-print-directory unit
 	@$(MAKE) --no-print-directory driven
 
-test-all: install applications ## The same with the long tests: before a release, and after changes to failover or storage.
+test-all: install applications previous ## The same with the long tests: before a release, and after changes to failover or storage.
 	@QUORATE_LONG=1 $(MAKE) --no-print-directory test
 
 install:
@@ -65,6 +65,9 @@ lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, shellcheck, 
 applications:
 	cargo build --quiet --locked --manifest-path examples/caches/Cargo.toml --target-dir $(TARGET)/examples
 	cargo build --quiet --locked --manifest-path tests/rust-sdk/Cargo.toml --target-dir $(TARGET)/rust-sdk
+
+previous: ## Build the last release, which tests/test_upgrade.py upgrades from.
+	@scripts/previous $(TARGET)/previous
 
 # Engines of another release of Debian, which some tests add to regions, and a Debian for the package: tests themselves reach no network.
 roots:
@@ -105,22 +108,22 @@ test-%: ## The tests of one crate: `make test-rds`, `make test-control`.
 # The replicas' simulator is built for speed: it runs a process for each seed.
 simulate: ## Replicas in simulated time, by seed (SEEDS=1000 FROM=1; SEED=7 for one of them, with its story).
 ifdef SEED
-	SEED=$(SEED) STORY=1 cargo test --release --package quorate-replica-simulator one_seed -- --nocapture
+	SEED=$(SEED) STORY=1 cargo test --profile dist --package quorate-replica-simulator one_seed -- --nocapture
 else
-	SEEDS=$(or $(SEEDS),1000) FROM=$(or $(FROM),1) cargo test --release --package quorate-replica-simulator \
+	SEEDS=$(or $(SEEDS),1000) FROM=$(or $(FROM),1) cargo test --profile dist --package quorate-replica-simulator \
 		every_promise -- --nocapture
 endif
 
 simulate-volume: ## The volume's protocol in simulated time, by seed (SEEDS=10000 FROM=1; SEED=7 for one of them, with its story).
 ifdef SEED
-	SEED=$(SEED) cargo test --release --package quorate-volume-simulator one_seed -- --nocapture
+	SEED=$(SEED) cargo test --profile dist --package quorate-volume-simulator one_seed -- --nocapture
 else
-	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --release --package quorate-volume-simulator \
+	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --profile dist --package quorate-volume-simulator \
 		every_promise -- --nocapture
 endif
 
 simulate-global: ## Global tables of both modes in simulated time, by seed (SEEDS=10000 FROM=1).
-	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --release --package quorate-global-simulator \
+	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --profile dist --package quorate-global-simulator \
 		every_promise -- --nocapture
 
 integration: build roots $(VENV)/ready ## The real program, driven from outside (PYTEST_ARGS="tests/test_region.py -k zone").
@@ -139,9 +142,9 @@ soak-aurora: ## Kill all nodes at random moments and start four of six, then thr
 	QUORATE_AURORA_ROUNDS=$(or $(ROUNDS),20) $(MAKE) integration PYTEST_ARGS="-s -k rounds_of_killing_all_nodes"
 
 soak-region: install $(VENV)/ready ## Break hosts, disks, links and engines of a region with everything in it, two at a time (FAULTS=1000 SEED=7; as root).
-	cargo build --release --package quorate
+	cargo build --profile dist --package quorate
 	QUORATE_SOAK_FAULTS=$(or $(FAULTS),1000) QUORATE_SOAK_SEED=$(or $(SEED),$$(date +%s)) \
-		QUORATE_BIN=$(abspath $(TARGET))/release/quorate $(PYTHON) -m pytest -s tests/test_soak_region.py
+		QUORATE_BIN=$(abspath $(TARGET))/dist/quorate $(PYTHON) -m pytest -s tests/test_soak_region.py
 
 growth: ## Let a table grow to a million items under load while it splits: nothing is lost or repeated.
 	QUORATE_GROWTH_ITEMS=1000000 $(MAKE) integration PYTEST_ARGS="-s -k table_grows_while_it_splits"
@@ -155,34 +158,34 @@ $(VENV)/ready: tests/requirements.txt
 	@touch $@
 
 bench: install $(VENV)/ready ## The figures of docs/benchmarks.md, in one run (BENCH_ARGS="--only failover").
-	cargo build --release --package quorate
-	$(PYTHON) bench/bench.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
+	cargo build --profile dist --package quorate
+	$(PYTHON) bench/bench.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
 bench-multi-az: install roots $(VENV)/ready ## How long writers of Multi-AZ instances and clusters wait (BENCH_ARGS="--engines mysql --runs 3").
-	cargo build --release --package quorate
-	$(PYTHON) bench/multi_az.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
+	cargo build --profile dist --package quorate
+	$(PYTHON) bench/multi_az.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
 bench-backups: install $(VENV)/ready ## Backups and restores of 5 GB beside pgBackRest (BENCH_ARGS="--scale 30 --log-mb 100"; as root).
-	cargo build --release --package quorate
-	$(PYTHON) bench/backups.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
+	cargo build --profile dist --package quorate
+	$(PYTHON) bench/backups.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
 bench-dynamodb: install $(VENV)/ready ## DynamoDB's figures (BENCH_ARGS="--dynoxide PATH --only ratios").
-	cargo build --release --package quorate --bin quorate --example dynamodb_load
-	$(PYTHON) bench/dynamodb.py --quorate $(TARGET)/release/quorate \
-		--load $(TARGET)/release/examples/dynamodb_load $(BENCH_ARGS)
+	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
+	$(PYTHON) bench/dynamodb.py --quorate $(TARGET)/dist/quorate \
+		--load $(TARGET)/dist/examples/dynamodb_load $(BENCH_ARGS)
 
 bench-elasticache: install $(VENV)/ready ## ElastiCache's figures (BENCH_ARGS="--only failover --failovers 3").
-	cargo build --release --package quorate
-	$(PYTHON) bench/elasticache.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
+	cargo build --profile dist --package quorate
+	$(PYTHON) bench/elasticache.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
 bench-aurora: install $(VENV)/ready ## Aurora's figures (BENCH_ARGS="--only failover --failovers 3").
-	cargo build --release --package quorate
-	$(PYTHON) bench/aurora.py --quorate $(TARGET)/release/quorate $(BENCH_ARGS)
+	cargo build --profile dist --package quorate
+	$(PYTHON) bench/aurora.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
 flame: install $(VENV)/ready ## A flame graph of one DynamoDB operation, into docs (BENCH_ARGS="--op put").
-	cargo build --release --package quorate --bin quorate --example dynamodb_load
-	$(PYTHON) bench/flame.py --quorate $(TARGET)/release/quorate \
-		--load $(TARGET)/release/examples/dynamodb_load $(BENCH_ARGS)
+	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
+	$(PYTHON) bench/flame.py --quorate $(TARGET)/dist/quorate \
+		--load $(TARGET)/dist/examples/dynamodb_load $(BENCH_ARGS)
 
 clean: ## Remove what was built. Regions' data is not touched.
 	cargo clean

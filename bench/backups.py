@@ -1,6 +1,6 @@
 """Backup figures of docs/benchmarks.md: a PostgreSQL instance beside a plain server with pgBackRest, with the same data.
 
-    python bench/backups.py --quorate target/release/quorate [--scale 320] [--log-mb 1000]
+    python bench/backups.py --quorate target/dist/quorate [--scale 320] [--log-mb 1000]
 
 Prints Markdown. Run it as root, with Debian's `pgbackrest`, and disk for five times the data. Both sides use gzip at level 1
 in one thread, and a folder on the same disk. A restore counts until a client can write.

@@ -1,6 +1,6 @@
 """The figures of docs/benchmarks.md: measured in one run, side by side, on this machine.
 
-    python bench/bench.py --quorate target/release/quorate [--seconds 10] [--rounds 3] [--failovers 10]
+    python bench/bench.py --quorate target/dist/quorate [--seconds 10] [--rounds 3] [--failovers 10]
         [--faults kill-zone …] [--only PART]
 
 Parts: throughput, failover, idle. Prints Markdown. Needs boto3 (the tests' virtual environment has it).

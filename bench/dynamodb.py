@@ -1,6 +1,6 @@
 """DynamoDB's figures of docs/benchmarks.md: Quorate and dynoxide under the same load, in turns, in one run.
 
-    python bench/dynamodb.py --quorate target/release/quorate --load target/release/examples/dynamodb_load
+    python bench/dynamodb.py --quorate target/dist/quorate --load target/dist/examples/dynamodb_load
         [--dynoxide PATH] [--seconds 5] [--connections 1 16 64] [--only latency] [--plots docs]
 
 Prints Markdown. dynoxide keeps one copy, checks no signature and syncs each write; it is measured when its program is there

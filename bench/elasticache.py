@@ -1,6 +1,6 @@
 """ElastiCache's figures of docs/benchmarks.md: through the endpoint and directly, in turns, in one run.
 
-    python bench/elasticache.py --quorate target/release/quorate [--seconds 3] [--rounds 3] [--failovers 10]
+    python bench/elasticache.py --quorate target/dist/quorate [--seconds 3] [--rounds 3] [--failovers 10]
         [--only throughput|failover|sentinel|resharding] [--faults kill-primary kill-zone pause-zone]
 
 Prints Markdown. Needs redis-benchmark, boto3 and redis-py (the tests' virtual environment has them). The region and the

@@ -1,6 +1,6 @@
 """Where the time of one operation goes: a flame graph of the gateway and the nodes under load.
 
-    python bench/flame.py --quorate target/release/quorate --load target/release/examples/dynamodb_load
+    python bench/flame.py --quorate target/dist/quorate --load target/dist/examples/dynamodb_load
         [--op get-strong] [--connections 16] [--out docs]
 
 Needs perf (Debian's linux-perf), the right to use it, and inferno (`cargo install inferno`) on PATH.

@@ -1,6 +1,6 @@
 """Multi-AZ figures of docs/benchmarks.md: how long writers wait while something breaks or changes, for each engine.
 
-    python bench/multi_az.py --quorate target/release/quorate [--runs 10] [--engines mysql mariadb]
+    python bench/multi_az.py --quorate target/dist/quorate [--runs 10] [--engines mysql mariadb]
         [--faults kill-engine kill-node kill-zone pause-zone] [--only faults|classes|patches|clusters|throughput]
         [--roots FOLDER ...]
 

@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 import pytest
+
 from harness import faults
 from harness.aws import client
 from harness.clocks import clock_ahead

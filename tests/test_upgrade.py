@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 import pytest
+
 from harness.multi_host import ZONES, MultiHost
 from harness.region import BINARY, ROOT
 from harness.soak_load import Load

@@ -31,8 +31,8 @@ spec:
       containers:
         - name: quorate
           image: registry.example/quorate:0.1.0
-          command: [tini, -s, --, /usr/lib/quorate/start-node]
-          args: [/var/lib/quorate, /etc/quorate/token/token, --config, /etc/quorate/config/node.toml]
+          command: [tini, -s, --, quorate, node]
+          args: [--data, /var/lib/quorate, --token, /etc/quorate/token/token, --config, /etc/quorate/config/node.toml]
           envFrom:
             - secretRef: {name: quorate-archive, optional: true}
           ports:
@@ -102,8 +102,8 @@ spec:
       containers:
         - name: quorate
           image: registry.example/quorate:0.1.0
-          command: [tini, -s, --, /usr/lib/quorate/start-node]
-          args: [/var/lib/quorate, /etc/quorate/token/token, --config, /etc/quorate/config/node.toml]
+          command: [tini, -s, --, quorate, node]
+          args: [--data, /var/lib/quorate, --token, /etc/quorate/token/token, --config, /etc/quorate/config/node.toml]
           envFrom:
             - secretRef: {name: quorate-archive, optional: true}
           ports:
@@ -171,8 +171,8 @@ spec:
       containers:
         - name: quorate
           image: registry.example/quorate:0.1.0
-          command: [tini, -s, --, /usr/lib/quorate/start-node]
-          args: [/var/lib/quorate, /etc/quorate/token/token, --config, /etc/quorate/config/node.toml]
+          command: [tini, -s, --, quorate, node]
+          args: [--data, /var/lib/quorate, --token, /etc/quorate/token/token, --config, /etc/quorate/config/node.toml]
           envFrom:
             - secretRef: {name: quorate-archive, optional: true}
           ports:

@@ -75,8 +75,7 @@ class Cluster:
         self.restarts = []
         # Of the image, the host lacks only Quorate's own files.
         image = self.folder / "image"
-        shutil.copytree(ROOT / "packaging/libexec", image / "lib/quorate")
-        (image / "bin").mkdir()
+        (image / "bin").mkdir(parents=True)
         shutil.copy(BINARY, image / "bin/quorate")
 
     def _schedule(self):
