@@ -75,9 +75,12 @@ impl Metrics {
     }
 }
 
-impl MetricsPage for Metrics {
-    fn render(&self) -> String {
-        *self.read_at.lock().expect("no holder of the lock panics") = Some(Instant::now());
+impl Metrics {
+    /// The page. It counts as read only if the caller `is_interested`: a read makes the gateway survey all partitions.
+    pub(crate) fn page(&self, is_interested: bool) -> String {
+        if is_interested {
+            *self.read_at.lock().expect("no holder of the lock panics") = Some(Instant::now());
+        }
         let mut page = String::new();
         relay_families(&mut page, &self.relay);
         let regions = self.regions.lock().expect("no holder of the lock panics");
@@ -85,6 +88,12 @@ impl MetricsPage for Metrics {
         aurora::families(&mut page, &regions);
         dynamodb::families(&mut page, &regions, &self.counters.counts());
         page
+    }
+}
+
+impl MetricsPage for Metrics {
+    fn render(&self) -> String {
+        self.page(true)
     }
 }
 
