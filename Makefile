@@ -3,6 +3,7 @@
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 VENV := $(TARGET)/venv
 PYTHON := $(VENV)/bin/python
+CONSOLE := crates/edge/console
 # What `make up` hands to `quorate up`, and `make integration` to pytest.
 ARGS :=
 PYTEST_ARGS :=
@@ -59,7 +60,7 @@ test-all: install applications previous ## The same with the long tests: before 
 install:
 	@scripts/install test
 
-lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, shellcheck, the repository's own rules.
+lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, eslint, tsc, shellcheck, the repository's own rules.
 
 # Applications that some tests build: it takes minutes, which their time limits do not allow for.
 applications:
@@ -79,13 +80,14 @@ roots:
 clippy:
 	cargo clippy --workspace --all-targets -- -D warnings
 
-tidy: $(VENV)/ready
+tidy: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	cargo fmt --all --check
 	cargo fmt --manifest-path tests/rust-sdk/Cargo.toml --check
 	cargo fmt --manifest-path examples/caches/Cargo.toml --check
 	cargo xtask tidy
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
+	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging)
 
 # Building cargo-nextest takes longer than the tests gain by it, so it is used where it is there. They wait more than they compute.
@@ -151,6 +153,11 @@ growth: ## Let a table grow to a million items under load while it splits: nothi
 
 differential: build $(VENV)/ready ## Compare DynamoDB's answers with another implementation's (PEER=PATH ARGS="--seed 7").
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate $(PYTHON) tests/differential/compare_servers.py --peer $(PEER) $(ARGS)
+
+# Only the checks of the console's files need these. Building Quorate does not.
+$(CONSOLE)/node_modules/ready: $(CONSOLE)/package-lock.json
+	npm --prefix $(CONSOLE) ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
 
 $(VENV)/ready: tests/requirements.txt
 	python3 -m venv $(VENV)

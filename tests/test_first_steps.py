@@ -66,8 +66,10 @@ def test_the_commands_of_the_greeting_run_as_they_are_printed(region):
     greeting = region.run("greet", "--config", region.config).stdout
     lines = [line for line in greeting.splitlines() if line.startswith("  ")]
     printed = [line for line in region.log.read_text().splitlines() if "  # " in line]
-    assert lines == printed and len(lines) == 4
-    script = "\n".join([*(line for line in lines if " drill " not in line), 'echo "key $AWS_ACCESS_KEY_ID"'])
+    assert lines == printed and len(lines) == 5
+    script = "\n".join(
+        [*(line for line in lines if " drill " not in line and " console" not in line), 'echo "key $AWS_ACCESS_KEY_ID"']
+    )
     done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True, cwd=region.folder, check=True)
     assert "example-db" in done.stdout and f"key {region.env()['AWS_ACCESS_KEY_ID']}" in done.stdout
 

@@ -1,4 +1,4 @@
-//! Addresses of this host, as a configuration names them.
+//! Addresses, as a configuration names them.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
@@ -25,6 +25,10 @@ impl AddressRange {
     pub(crate) fn len(self) -> usize {
         let bits = self.0.max_prefix_len() - self.0.prefix_len();
         1_usize.checked_shl(bits.into()).unwrap_or(usize::MAX)
+    }
+
+    pub(crate) fn network(self) -> IpNet {
+        self.0
     }
 
     pub(crate) fn addresses(self) -> impl Iterator<Item = IpAddr> {

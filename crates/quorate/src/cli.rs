@@ -22,7 +22,7 @@ pub(crate) use drill::{
     CalmArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
 };
 pub(crate) use engine::{AddArgs, AddedName, EngineArgs, EngineCommand, EngineOptions};
-pub(crate) use host::{DoctorArgs, GreetArgs, WaitArgs};
+pub(crate) use host::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
 pub(crate) use link::{LinkCommand, LinkEnds};
 pub(crate) use region::{OfficeOptions, ProcessOption, RegionArgs, RegionCommand};
 
@@ -54,6 +54,8 @@ enum Command {
     Up(UpArgs),
     /// Check this machine: engines, /dev/fuse, rights, disk, ports and clocks, each with its remedy
     Doctor(DoctorArgs),
+    /// Print and open a one-time link to the console, which shows the region live in a browser
+    Console(ConsoleArgs),
     /// Show zones, nodes and resources: role, zone, lag, epoch
     Status(ShowArgs),
     /// Wait until all nodes are up and all copies are in sync, as between the hosts of an upgrade
@@ -393,6 +395,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Up(args) => commands::up(args).await?,
         Command::Doctor(args) => return commands::doctor(args).await,
+        Command::Console(args) => commands::console(args).await?,
         Command::Greet(args) => commands::greet(args).await?,
         Command::Wait(args) => commands::wait(args).await?,
         Command::Completions { shell } => commands::completions(shell)?,

@@ -54,6 +54,16 @@ impl Call {
         }
     }
 
+    /// The call that gets a ticket for the console.
+    pub(crate) fn console_ticket() -> Call {
+        Call {
+            service: quorate_console::SIGNING_NAME,
+            content_type: "application/json",
+            target: None,
+            body: String::new(),
+        }
+    }
+
     fn query(
         service: &'static str,
         version: &str,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use quorate_archive::ArchiveConfig;
@@ -29,6 +30,8 @@ pub(crate) struct Config {
     pub(crate) account_id: AccountId,
     /// Where the API listens.
     pub(crate) api: SocketAddr,
+    /// Addresses and networks whose browsers the console serves, besides this host's.
+    pub(crate) console_networks: Vec<AddressRange>,
     /// The address that endpoints share while they ask for different ports.
     pub(crate) endpoint_address: IpAddr,
     /// Addresses of this host for endpoints whose port another one has there. Without them they get another port. By
@@ -112,6 +115,9 @@ pub(crate) struct Config {
     /// fail there. Every node of a region must reach the same archive, and may write there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) archive: Option<ArchiveConfig>,
+    /// The file that this was read from, for child processes. It is no setting.
+    #[serde(skip)]
+    pub(crate) file: Option<PathBuf>,
 }
 
 /// Whom eventual reads of DynamoDB ask.
@@ -130,6 +136,7 @@ impl Default for Config {
         Config {
             account_id: AccountId::default(),
             api: SocketAddr::from((Ipv4Addr::LOCALHOST, 4566)),
+            console_networks: Vec::new(),
             endpoint_address: ENDPOINT_ADDRESS,
             endpoint_addresses: None,
             endpoint_ports: ENDPOINT_PORTS,
@@ -168,6 +175,7 @@ impl Default for Config {
             aurora_cache_bytes: 256 << 20,
             aurora_overlay_bytes: 4 << 30,
             archive: None,
+            file: None,
         }
     }
 }
@@ -175,7 +183,7 @@ impl Default for Config {
 impl Config {
     /// Reads the file, or takes the defaults when there is none to read.
     pub(crate) fn load(path: Option<&Path>) -> anyhow::Result<Config> {
-        let config = match path {
+        let mut config: Config = match path {
             None => Config::default(),
             Some(path) => {
                 let text = std::fs::read_to_string(path)
@@ -185,6 +193,7 @@ impl Config {
             }
         };
         config.validate()?;
+        config.file = path.map(std::path::absolute).transpose()?;
         Ok(config)
     }
 
@@ -281,6 +290,12 @@ impl Config {
             DynamoDbReads::Near if self.dynamodb_eventual_delay_ms > 0 => EventualReads::Any,
             DynamoDbReads::Near => EventualReads::Near,
         }
+    }
+
+    /// Where browsers may be, besides on loopback. One on this host comes from the API's own address.
+    pub(crate) fn console_networks(&self) -> Vec<IpNet> {
+        let configured = self.console_networks.iter().map(|range| range.network());
+        configured.chain([IpNet::from(self.api.ip())]).collect()
     }
 
     pub(crate) fn standby_loss(&self) -> Duration {

@@ -8,6 +8,7 @@ use anyhow::Context;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::RegionName;
+use quorate_console::{Console, ConsoleConfig};
 use quorate_control::{EndpointPorts, Links, Remote, View, follow_directory};
 use quorate_dynamodb::api::{DefaultKeyService, DynamoDbRegion, DynamoDbService, PartitionFigures};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
@@ -25,6 +26,7 @@ use quorate_wire::service::Service;
 
 use crate::cancels::NodeCancels;
 use crate::config::Config;
+use crate::console::LiveSite;
 use crate::engine_logs::EngineLogs;
 use crate::gateways;
 use crate::layout::{Layout, Running};
@@ -36,6 +38,7 @@ use crate::open_files::ConnectionsMax;
 const CA_IDENTIFIER: &str = "quorate-root-g1";
 
 /// One region as a gateway reaches it.
+#[derive(Clone)]
 pub(crate) struct GatewayRegion {
     pub(crate) identity: Identity,
     pub(crate) remote: Arc<Remote>,
@@ -56,6 +59,12 @@ impl GatewayRegion {
             remote,
             caller,
         })
+    }
+
+    /// Follows every region of a data folder.
+    pub(crate) fn follow_all(layout: &Layout) -> anyhow::Result<Vec<GatewayRegion>> {
+        let follow = |region| GatewayRegion::follow(layout, &region);
+        layout.regions().into_iter().map(follow).collect()
     }
 
     /// Asks the nodes what their DynamoDB partitions are like.
@@ -206,13 +215,22 @@ impl Gateway {
             let follows = metrics.clone();
             tokio::spawn(follows.follow(name, region.remote.clone(), surveyor));
         }
-        let services: Vec<Arc<dyn Service>> = vec![
+        let mut services: Vec<Arc<dyn Service>> = vec![
             Arc::new(secrets),
             Arc::new(RdsService::new(rds)),
             Arc::new(ElastiCacheService::new(caches)),
             Arc::new(dynamodb),
             Arc::new(DefaultKeyService),
         ];
+        let keys = Arc::new(CatalogKeys { views });
+        let console = ConsoleConfig {
+            site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
+            services: services.clone(),
+            keys: keys.clone(),
+            networks: config.console_networks(),
+        };
+        let console = Arc::new(Console::start(console, stop.clone()));
+        services.push(console.clone());
         let door = FrontDoorConfig {
             listen: config.api,
             connections_max: max.api,
@@ -224,10 +242,11 @@ impl Gateway {
                 config.api
             )
         };
-        let front_door = FrontDoor::bind(door, services, Arc::new(CatalogKeys { views }))
+        let front_door = FrontDoor::bind(door, services, keys)
             .await
             .with_context(taken)?
-            .with_metrics(metrics);
+            .with_metrics(metrics)
+            .with_browser_pages(console);
         let api = front_door.local_addr()?;
         for region in regions {
             let (catalog, role) = (region.remote.catalog(), region.identity.role.clone());

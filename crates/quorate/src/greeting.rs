@@ -24,6 +24,10 @@ pub(crate) fn of_running(
             "point the aws command line and SDKs here",
         ),
         (
+            format!("{quorate} console{data}"),
+            "see the region live in a browser",
+        ),
+        (
             format!("{quorate} status{data}"),
             "show zones and resources",
         ),

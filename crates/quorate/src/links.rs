@@ -11,6 +11,9 @@ use crate::layout::Layout;
 use crate::patience::patiently;
 use crate::region_setup::{load_ca, load_map};
 
+/// The longest delay that a link can be given.
+pub(crate) const DELAY_MS_MAX: u64 = 60_000;
+
 /// Each region with each other one, in both directions.
 pub(crate) fn pairs(
     regions: &[GatewayRegion],

@@ -10,9 +10,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Asks the catalog until it has a quorum. What was written without an answer is written again.
-pub(crate) async fn patiently<T>(
-    mut ask: impl AsyncFnMut() -> Result<T, CatalogError>,
-) -> Result<T, CatalogError> {
+pub(crate) async fn patiently<T, F>(mut ask: impl FnMut() -> F) -> Result<T, CatalogError>
+where
+    F: Future<Output = Result<T, CatalogError>>,
+{
     let began = Instant::now();
     loop {
         match ask().await {

@@ -118,6 +118,10 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-steering",
         ],
     ),
+    (
+        "quorate-console",
+        &["quorate-base", "quorate-wire", "quorate-gateway"],
+    ),
     ("quorate-oracle", &[]),
     (
         "quorate-simulator",
@@ -171,6 +175,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-dynamodb",
             "quorate-elasticache",
             "quorate-gateway",
+            "quorate-console",
             "quorate-oracle",
             "quorate-drills",
         ],

@@ -6,9 +6,15 @@ use std::path::Path;
 use anyhow::{Context, Result};
 
 /// Folders that hold no source.
-const SKIPPED_FOLDERS: [&str; 4] = ["target", ".git", "__pycache__", ".pytest_cache"];
+const SKIPPED_FOLDERS: [&str; 5] = [
+    "target",
+    "node_modules",
+    ".git",
+    "__pycache__",
+    ".pytest_cache",
+];
 /// Files by the end of their name, and whole names without one.
-const ENDINGS: [&str; 6] = [".rs", ".toml", ".md", ".py", ".sh", ".yml"];
+const ENDINGS: [&str; 7] = [".rs", ".js", ".toml", ".md", ".py", ".sh", ".yml"];
 const WHOLE_NAMES: [&str; 2] = ["Makefile", "run"];
 
 /// One file: its path from the root with `/`, and its text.

@@ -1,4 +1,4 @@
-//! The command line of `doctor`, `greet` and `wait`.
+//! The command line of `console`, `doctor`, `greet` and `wait`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -6,6 +6,16 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::cli::DataOption;
+
+/// Options of `console`.
+#[derive(Debug, Args)]
+pub(crate) struct ConsoleArgs {
+    #[command(flatten)]
+    pub(crate) data: DataOption,
+    /// Only print the link
+    #[arg(long)]
+    pub(crate) no_open: bool,
+}
 
 /// Options of `doctor`.
 #[derive(Debug, Args)]

@@ -6,8 +6,7 @@ use jiff::SignedDuration;
 use quorate_base::RegionName;
 
 use crate::cli::{DataOption, ShowArgs};
-
-const DELAY_MS_MAX: u64 = 60_000;
+use crate::links::DELAY_MS_MAX;
 
 /// Commands for the links between regions.
 #[derive(Debug, Subcommand)]

@@ -9,6 +9,7 @@ use quorate_gateway::front_door::AccessKeyRecord;
 use quorate_region::Identity;
 
 use crate::cli::{CaArgs, EnvArgs};
+use crate::client::ApiClient;
 use crate::gateway::GatewayRegion;
 use crate::gateways::{self, GatewayRecord};
 use crate::layout::{Credentials, Layout};
@@ -24,10 +25,11 @@ const AWS_FUNCTION: &str = r#"aws() { command aws --endpoint-url "$AWS_ENDPOINT_
 pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let region = layout.pick_region(args.region.clone())?;
-    let (api, credentials) = match (layout.running(), layout.credentials()) {
-        (Some(running), Ok(credentials)) => (running.api, credentials),
-        _ => from_catalog(&layout, &region).await?,
-    };
+    let ApiClient {
+        api,
+        region,
+        credentials,
+    } = client_of(&layout, region).await?;
     for (name, value) in [
         ("AWS_ENDPOINT_URL", format!("http://{api}")),
         ("AWS_ACCESS_KEY_ID", credentials.access_key_id),
@@ -41,6 +43,19 @@ pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
     say("unset AWS_SESSION_TOKEN AWS_PROFILE");
     say(AWS_FUNCTION);
     Ok(())
+}
+
+/// A client of this host's gateway, or else of another one of the region.
+pub(super) async fn client_of(layout: &Layout, region: RegionName) -> anyhow::Result<ApiClient> {
+    let (api, credentials) = match (layout.running(), layout.credentials()) {
+        (Some(running), Ok(credentials)) => (running.api, credentials),
+        _ => from_catalog(layout, &region).await?,
+    };
+    Ok(ApiClient {
+        api,
+        region,
+        credentials,
+    })
 }
 
 /// A gateway and an access key of the region, for a host that has none of its own.

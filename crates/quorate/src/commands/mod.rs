@@ -1,6 +1,7 @@
 //! One function for each command of the command line.
 
 mod backups;
+mod console;
 mod dns;
 mod doctor;
 mod drill;
@@ -19,6 +20,7 @@ mod wait;
 mod zone;
 
 pub(crate) use backups::show_backups;
+pub(crate) use console::console;
 pub(crate) use dns::dns;
 pub(crate) use doctor::{doctor, greet};
 pub(crate) use drill::drill;

@@ -29,7 +29,6 @@ pub(crate) async fn up(args: UpArgs) -> anyhow::Result<()> {
         regions,
         nodes_per_zone: args.nodes_per_zone,
         config,
-        config_path: args.config,
         example: args.example,
         stop: shutdown::of_region(args.passing)?,
     })
@@ -135,10 +134,7 @@ pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
         identity.save(&layout.gateway_identity(&region))?;
     }
     let stop = shutdown::on_signals()?;
-    let mut regions = Vec::new();
-    for region in layout.regions() {
-        regions.push(GatewayRegion::follow(&layout, &region)?);
-    }
+    let regions = GatewayRegion::follow_all(&layout)?;
     ensure!(
         !regions.is_empty(),
         "no region was joined in {}: pass --join",

@@ -17,9 +17,7 @@ const WHOLE_FOR: Duration = Duration::from_secs(3);
 pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     layout.pick_region(None)?;
-    let follow = |name| GatewayRegion::follow(&layout, &name);
-    let regions: anyhow::Result<Vec<_>> = layout.regions().into_iter().map(follow).collect();
-    let (regions, began) = (regions?, Instant::now());
+    let (regions, began) = (GatewayRegion::follow_all(&layout)?, Instant::now());
     let mut whole_since = None;
     loop {
         let lacks = lacks(&regions).await;

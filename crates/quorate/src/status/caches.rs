@@ -71,6 +71,8 @@ fn row(
     let lag = follows.and_then(|report| Some(written?.saturating_sub(report.offset)));
     ResourceStatus {
         id,
+        resource: stored.id.clone(),
+        shard: Some(shard_number.0),
         kind: "cache-node",
         status: match cache.kind {
             CacheKind::ReplicationGroup => cache.status.of_group().to_owned(),

@@ -60,7 +60,7 @@ pub(super) fn members<'a>(
     let cluster = &stored.record;
     let row = |(id, member): (&String, &ClusterMember)| {
         let report = report(member, session);
-        row(cluster, id, member, report)
+        row(stored, id, member, report)
     };
     cluster.members.iter().map(row).collect()
 }
@@ -75,11 +75,12 @@ fn report<'a>(
 }
 
 fn row(
-    cluster: &Cluster,
+    stored: &Stored<Cluster>,
     id: &str,
     member: &ClusterMember,
     report: Option<AuroraMemberReport>,
 ) -> ResourceStatus {
+    let cluster = &stored.record;
     let writes = cluster.is_writer(id);
     let engine = report.as_ref().map(|report| report.engine);
     let does = if writes {
@@ -89,6 +90,8 @@ fn row(
     };
     ResourceStatus {
         id: id.to_owned(),
+        resource: stored.id.clone(),
+        shard: None,
         kind: "db-cluster-member",
         status: member.status.to_string(),
         role: if writes { "writer" } else { "reader" },

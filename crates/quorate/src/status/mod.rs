@@ -4,6 +4,7 @@ mod caches;
 mod clusters;
 mod lacks;
 mod multi_az;
+mod outlines;
 mod region;
 mod volumes;
 

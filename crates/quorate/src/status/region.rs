@@ -7,11 +7,12 @@ use quorate_control::{NodeRecord, Remote, Session, Stored};
 use quorate_dynamodb::survey::{Surveyor, TableSurvey};
 use quorate_elasticache::model::{Cache, Sentinel, Watched};
 use quorate_rds::clusters::model::{Cluster, Volume};
-use quorate_rds::model::{Instance, MemberReport, Role};
+use quorate_rds::model::{Instance, MemberReport, Role, name_told};
 
 use super::caches;
 use super::clusters::{self, ClusterStatus};
 use super::multi_az;
+use super::outlines::{self, Outline};
 use super::volumes::{self, ClusterVolume};
 
 /// A region.
@@ -26,6 +27,9 @@ pub(crate) struct RegionStatus {
     pub(crate) resources: Vec<ResourceStatus>,
     /// DB clusters; their members are among the resources.
     pub(crate) clusters: Vec<ClusterStatus>,
+    /// Each resource as a whole, for the console.
+    #[serde(skip)]
+    pub(crate) outlines: Vec<Outline>,
     /// The volumes of clusters: `volume show` tells of them.
     #[serde(skip)]
     pub(crate) volumes: Vec<ClusterVolume>,
@@ -65,6 +69,10 @@ pub(crate) struct SentinelStatus {
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct ResourceStatus {
     pub(crate) id: String,
+    /// The instance, cluster or cache that it is a member of.
+    pub(crate) resource: String,
+    /// Its shard, in a cache.
+    pub(crate) shard: Option<u16>,
     pub(crate) kind: &'static str,
     pub(crate) status: String,
     pub(crate) role: &'static str,
@@ -97,11 +105,13 @@ pub(crate) async fn region_status(
     let sessions = remote.sessions().await?;
     let catalog = remote.catalog();
     let nodes = catalog.list::<NodeRecord>().await?;
-    let instances = catalog.list::<Instance>().await?;
-    let clusters = catalog.list::<Cluster>().await?;
-    let stored_volumes = catalog.list::<Volume>().await?;
-    let caches = catalog.list::<Cache>().await?;
-    let sentinels = catalog.list::<Sentinel>().await?;
+    // That call has brought the view up to date.
+    let view = catalog.view();
+    let instances = view.list::<Instance>()?;
+    let clusters = view.list::<Cluster>()?;
+    let stored_volumes = view.list::<Volume>()?;
+    let caches = view.list::<Cache>()?;
+    let sentinels = view.list::<Sentinel>()?;
     let tables = match surveyor {
         Some(surveyor) => surveyor.survey().await?,
         None => Vec::new(),
@@ -128,6 +138,10 @@ pub(crate) async fn region_status(
                     .iter()
                     .flat_map(|stored| caches::members(stored, &session)),
             )
+            .collect(),
+        outlines: (instances.iter().map(outlines::of_instance))
+            .chain(clusters.iter().map(outlines::of_cluster))
+            .chain(caches.iter().map(outlines::of_cache))
             .collect(),
         volumes: volumes::of_clusters(&clusters, &stored_volumes, &sessions),
         clusters: clusters
@@ -179,6 +193,8 @@ fn members<'a>(
         };
         let row = ResourceStatus {
             id: stored.id.clone(),
+            resource: name_told(&stored.id).to_owned(),
+            shard: None,
             kind: "db-instance",
             status: instance.status.to_string(),
             role,

@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
-use quorate_base::{NodeId, ZoneName};
+use quorate_base::{NodeId, UnixMillis, ZoneName};
 
 use crate::layout::Layout;
 use crate::processes::{engines_below, is_stopped, kill_family, mounts_below, runs, signal_family};
@@ -60,12 +60,29 @@ impl Restart {
     }
 }
 
+/// The nodes that a command is for.
+pub(crate) enum Nodes {
+    Zone(ZoneName),
+    One(NodeId),
+}
+
+impl Nodes {
+    pub(crate) fn has(&self, node: &NodeId) -> bool {
+        match self {
+            Nodes::Zone(zone) => node.zone() == *zone,
+            Nodes::One(one) => node == one,
+        }
+    }
+}
+
 /// Starts, signals and stops nodes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Children {
     layout: Layout,
     config: Option<PathBuf>,
     nodes: Arc<Mutex<BTreeMap<NodeId, Option<Child>>>>,
+    /// When each node was last killed or paused, until it is started or resumed.
+    struck: Arc<std::sync::Mutex<BTreeMap<NodeId, UnixMillis>>>,
 }
 
 impl Children {
@@ -75,6 +92,7 @@ impl Children {
             layout,
             config,
             nodes: Arc::new(Mutex::new(nodes)),
+            struck: Arc::default(),
         }
     }
 
@@ -98,6 +116,7 @@ impl Children {
             ended.with_context(|| format!("the killed process of {node} does not end"))??;
         }
         *slot = Some(self.spawn(node)?);
+        self.struck().remove(node);
         Ok(())
     }
 
@@ -168,36 +187,41 @@ impl Children {
         }
     }
 
-    /// The nodes of a zone, or of all.
-    pub(crate) async fn rows(&self, zone: Option<&ZoneName>) -> Vec<ZoneRow> {
-        let mut nodes = self.nodes.lock().await;
-        nodes
-            .iter_mut()
-            .filter(|(node, _)| zone.is_none_or(|zone| node.zone() == *zone))
-            .map(|(node, child)| {
-                let pid = pid(child);
-                ZoneRow {
-                    zone: node.zone(),
-                    node: node.clone(),
-                    state: match pid {
-                        None => "down",
-                        Some(pid) if is_stopped(pid) => "paused",
-                        Some(_) => "running",
-                    }
-                    .to_owned(),
-                    pid,
-                    engines: pid.map(engines_below).unwrap_or_default(),
-                    mounts: pid.map(mounts_below).unwrap_or_default(),
-                }
-            })
-            .collect()
+    fn struck(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeId, UnixMillis>> {
+        self.struck.lock().expect("no holder panics")
     }
 
-    /// SIGKILL to the zone's nodes and all their engines at once.
-    pub(crate) async fn kill(&self, zone: &ZoneName) -> anyhow::Result<()> {
+    /// All nodes, without their engines and mounts.
+    pub(crate) async fn states(&self) -> Vec<ZoneRow> {
         let mut nodes = self.nodes.lock().await;
-        for (node, child) in of_zone(&mut nodes, zone)? {
+        let row = |(node, child): (&NodeId, &mut Option<Child>)| {
+            let pid = pid(child);
+            let state = match pid {
+                None => "down",
+                Some(pid) if is_stopped(pid) => "paused",
+                Some(_) => "running",
+            };
+            ZoneRow {
+                zone: node.zone(),
+                node: node.clone(),
+                state: state.to_owned(),
+                since: self.struck().get(node).copied(),
+                pid,
+                engines: Vec::new(),
+                mounts: Vec::new(),
+            }
+        };
+        nodes.iter_mut().map(row).collect()
+    }
+
+    /// SIGKILL to nodes and all their engines at once.
+    pub(crate) async fn kill(&self, which: &Nodes) -> anyhow::Result<()> {
+        let mut nodes = self.nodes.lock().await;
+        for (node, child) in chosen(&mut nodes, which)? {
             if let Some(pid) = pid(child) {
+                self.struck()
+                    .entry(node.clone())
+                    .or_insert_with(UnixMillis::now);
                 let gone = tokio::task::spawn_blocking(move || kill_family(pid)).await?;
                 if !gone {
                     bail!("processes of {node} are still there");
@@ -210,20 +234,27 @@ impl Children {
         Ok(())
     }
 
-    /// Starts the zone's nodes that are down.
-    pub(crate) async fn start(&self, zone: &ZoneName) -> anyhow::Result<()> {
+    /// Starts those of the nodes that are down.
+    pub(crate) async fn start(&self, which: &Nodes) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
-        for (node, child) in of_zone(&mut nodes, zone)? {
+        for (node, child) in chosen(&mut nodes, which)? {
             self.start_node(node, child).await?;
         }
         Ok(())
     }
 
-    /// SIGSTOP or SIGCONT to the zone's nodes and all their engines.
-    pub(crate) async fn signal(&self, zone: &ZoneName, signal: Signal) -> anyhow::Result<()> {
+    /// SIGSTOP or SIGCONT to nodes and all their engines.
+    pub(crate) async fn signal(&self, which: &Nodes, signal: Signal) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
-        for (_, child) in of_zone(&mut nodes, zone)? {
+        for (node, child) in chosen(&mut nodes, which)? {
             if let Some(pid) = pid(child) {
+                if signal == Signal::SIGSTOP {
+                    self.struck()
+                        .entry(node.clone())
+                        .or_insert_with(UnixMillis::now);
+                } else {
+                    self.struck().remove(node);
+                }
                 tokio::task::spawn_blocking(move || signal_family(pid, signal)).await?;
             }
         }
@@ -270,11 +301,17 @@ impl Children {
     }
 }
 
-fn of_zone<'a>(
+fn chosen<'a>(
     nodes: &'a mut BTreeMap<NodeId, Option<Child>>,
-    zone: &'a ZoneName,
+    which: &'a Nodes,
 ) -> anyhow::Result<impl Iterator<Item = (&'a NodeId, &'a mut Option<Child>)>> {
-    if !nodes.keys().any(|node| node.zone() == *zone) {
+    if !nodes.keys().any(|node| which.has(node)) {
+        let zone = match which {
+            Nodes::Zone(zone) => zone,
+            Nodes::One(node) => {
+                bail!("there is no node {node}: `quorate zone list` shows all nodes")
+            }
+        };
         let mut zones: Vec<String> = nodes.keys().map(|n| n.zone().to_string()).collect();
         zones.dedup();
         bail!(
@@ -282,9 +319,7 @@ fn of_zone<'a>(
             zones.join(", ")
         );
     }
-    Ok(nodes
-        .iter_mut()
-        .filter(move |(node, _)| node.zone() == *zone))
+    Ok(nodes.iter_mut().filter(move |(node, _)| which.has(node)))
 }
 
 /// Whether a node has engines, or files that they lie on.

@@ -6,11 +6,12 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 
-use quorate_base::{NodeId, ZoneName};
+use quorate_base::{NodeId, UnixMillis, ZoneName};
+use quorate_console::Verb;
 
 use crate::layout::Layout;
-use crate::processes::EngineProcess;
-use crate::up::children::Children;
+use crate::processes::{EngineProcess, engines_below, mounts_below};
+use crate::up::children::{Children, Nodes};
 
 /// Longest line that is read.
 const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -29,6 +30,10 @@ pub(crate) enum ZoneAction {
     Pause(ZoneName),
     /// SIGCONT to its nodes and engines.
     Resume(ZoneName),
+    /// One of these, to a single node.
+    Node(NodeId, Verb),
+    /// Like `List`, but without the search for engines, so it can be asked often.
+    States,
 }
 
 /// A node as `zone list` shows it.
@@ -38,6 +43,9 @@ pub(crate) struct ZoneRow {
     pub(crate) node: NodeId,
     /// `running`, `paused` or `down`.
     pub(crate) state: String,
+    /// When a command last killed or paused it; none while it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) since: Option<UnixMillis>,
     pub(crate) pid: Option<i32>,
     pub(crate) engines: Vec<EngineProcess>,
     /// The processes that serve the files of clusters' engines.
@@ -87,27 +95,33 @@ async fn answer(stream: UnixStream, children: &Children) -> anyhow::Result<()> {
 }
 
 async fn act(action: &ZoneAction, children: &Children) -> anyhow::Result<Vec<ZoneRow>> {
-    let zone = match action {
-        ZoneAction::List => None,
-        ZoneAction::Kill(zone) => {
-            children.kill(zone).await?;
-            Some(zone)
-        }
-        ZoneAction::Start(zone) => {
-            children.start(zone).await?;
-            Some(zone)
-        }
-        ZoneAction::Pause(zone) => {
-            children.signal(zone, Signal::SIGSTOP).await?;
-            Some(zone)
-        }
-        ZoneAction::Resume(zone) => {
-            children.signal(zone, Signal::SIGCONT).await?;
-            Some(zone)
-        }
+    let (nodes, verb) = match action.clone() {
+        ZoneAction::States => return Ok(children.states().await),
+        ZoneAction::List => return Ok(with_engines(children.states().await)),
+        ZoneAction::Kill(zone) => (Nodes::Zone(zone), Verb::Kill),
+        ZoneAction::Start(zone) => (Nodes::Zone(zone), Verb::Start),
+        ZoneAction::Pause(zone) => (Nodes::Zone(zone), Verb::Pause),
+        ZoneAction::Resume(zone) => (Nodes::Zone(zone), Verb::Resume),
+        ZoneAction::Node(node, verb) => (Nodes::One(node), verb),
     };
+    match verb {
+        Verb::Kill => children.kill(&nodes).await?,
+        Verb::Start => children.start(&nodes).await?,
+        Verb::Pause => children.signal(&nodes, Signal::SIGSTOP).await?,
+        Verb::Resume => children.signal(&nodes, Signal::SIGCONT).await?,
+    }
     tracing::info!(?action, "zone");
-    Ok(children.rows(zone).await)
+    let mut rows = children.states().await;
+    rows.retain(|row| nodes.has(&row.node));
+    Ok(with_engines(rows))
+}
+
+fn with_engines(mut rows: Vec<ZoneRow>) -> Vec<ZoneRow> {
+    for row in &mut rows {
+        row.engines = row.pid.map(engines_below).unwrap_or_default();
+        row.mounts = row.pid.map(mounts_below).unwrap_or_default();
+    }
+    rows
 }
 
 /// Has the running `up` of a data folder do something.

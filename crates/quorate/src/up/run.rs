@@ -1,7 +1,6 @@
 //! The life of `quorate up`.
 
 use std::io::IsTerminal;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -36,7 +35,6 @@ pub(crate) struct UpOptions {
     pub(crate) regions: Vec<RegionName>,
     pub(crate) nodes_per_zone: u32,
     pub(crate) config: Config,
-    pub(crate) config_path: Option<PathBuf>,
     /// Whether the first region gets one resource of each service.
     pub(crate) example: bool,
     pub(crate) stop: CancellationToken,
@@ -49,7 +47,6 @@ pub(crate) async fn run_up(options: UpOptions) -> anyhow::Result<()> {
         regions,
         nodes_per_zone,
         config,
-        config_path,
         example,
         stop,
     } = options;
@@ -65,8 +62,7 @@ pub(crate) async fn run_up(options: UpOptions) -> anyhow::Result<()> {
         nodes.extend(map.nodes.iter().map(|node| node.id.clone()));
     }
     let credentials = ensure_credentials(&layout)?;
-    let config_path = config_path.map(std::path::absolute).transpose()?;
-    let children = Children::new(layout.clone(), config_path, nodes);
+    let children = Children::new(layout.clone(), config.file.clone(), nodes);
     children.start_all().await?;
     for region in &regions {
         followed.push(GatewayRegion::follow(&layout, region)?);

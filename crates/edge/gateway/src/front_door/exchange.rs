@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use http::header::ORIGIN;
+use http::header::{AUTHORIZATION, ORIGIN};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Request, Response};
 use hyper::body::Incoming;
@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 
 use crate::front_door::answer;
 use crate::front_door::body::{self, HeldBody};
+use crate::front_door::browser::{BrowserPages, PageBody};
 use crate::front_door::config::FrontDoorConfig;
 use crate::front_door::finished::{Finished, Panicked};
 use crate::front_door::keys::{AccessKey, AccessKeys};
@@ -32,6 +33,7 @@ pub(crate) struct Hall {
     pub(crate) services: BTreeMap<&'static str, Arc<dyn Service>>,
     pub(crate) keys: Arc<dyn AccessKeys>,
     pub(crate) metrics: Option<Arc<dyn MetricsPage>>,
+    pub(crate) browser: Option<Arc<dyn BrowserPages>>,
     pub(crate) verifier: Verifier,
     pub(crate) bodies: Arc<Semaphore>,
 }
@@ -58,10 +60,32 @@ impl Hall {
         peer: SocketAddr,
         seat: &Seat,
         request: Request<Incoming>,
+    ) -> Response<PageBody> {
+        let (parts, body) = request.into_parts();
+        let target = parts.uri.path_and_query().map_or("/", |t| t.as_str());
+        let browser = self.browser.as_ref().filter(|pages| {
+            !parts.headers.contains_key(AUTHORIZATION) && pages.has(&parts.method, target)
+        });
+        let Some(browser) = browser else {
+            let answer = self.answer_api(peer, seat, parts, body).await;
+            return answer.map(PageBody::Whole);
+        };
+        // Unlike the API's answers, these allow no other origin to read them.
+        match body::read(body, &self.config, &self.bodies).await {
+            Ok(held) => browser.answer(peer, parts, held.bytes.clone()).await,
+            Err(error) => answer::closing(answer::generic_error("-", &error)).map(PageBody::Whole),
+        }
+    }
+
+    async fn answer_api(
+        &self,
+        peer: SocketAddr,
+        seat: &Seat,
+        parts: Parts,
+        body: Incoming,
     ) -> Response<Bytes> {
         let began = Instant::now();
         let request_id = request_id();
-        let (parts, body) = request.into_parts();
         let target = parts.uri.path_and_query().map_or("/", |t| t.as_str());
         let metrics = self.metrics.as_deref();
         let local = pages::local(&parts.method, target, &parts.headers, metrics);

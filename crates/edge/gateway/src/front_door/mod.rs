@@ -1,17 +1,18 @@
 //! The AWS API's door: HTTP/1.1 in, checked signatures, one `Service` each.
 //!
 //! ```text
-//! accept ─► read head ─► local page?        (GET /, /health, /metrics: unsigned)
+//! accept ─► read head ─► local page?        (/health, /metrics: unsigned; the console checks its own sessions)
 //!           (bounded)    read body (bounded) ─► check signature ─► Service ─► answer
 //! ```
 //!
 //! Invariants
 //! - No service sees a request whose signature has not been checked.
 //! - Every buffer and wait has a bound in `FrontDoorConfig`.
-//! - Who has shown no key keeps nobody else out: neither by connections nor by bodies that do not end.
+//! - A client without a key keeps nobody else out: neither by connections nor by bodies that do not end.
 
 mod answer;
 mod body;
+mod browser;
 mod catalog_keys;
 mod config;
 mod exchange;
@@ -25,6 +26,7 @@ mod sts;
 #[cfg(test)]
 mod tests;
 
+pub use browser::{BrowserPages, PageBody};
 pub use catalog_keys::{AccessKeyRecord, CatalogKeys};
 pub use config::FrontDoorConfig;
 pub use keys::{AccessKey, AccessKeys};

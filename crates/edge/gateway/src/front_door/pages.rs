@@ -1,4 +1,4 @@
-//! Local pages that need no signature: a greeting for browsers, health and metrics.
+//! Local pages that need no signature: health and metrics.
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
@@ -10,11 +10,6 @@ pub trait MetricsPage: Send + Sync {
     /// The page, in Prometheus's text format.
     fn render(&self) -> String;
 }
-
-const GREETING: &str = "<!doctype html>\n<title>Quorate</title>\n<h1>Quorate</h1>\n\
-    <p>This is an AWS API endpoint. Set <code>AWS_ENDPOINT_URL</code> to this address, or run \
-    <code>eval \"$(quorate env)\"</code>, and use the aws command line or an SDK.</p>\n\
-    <p><a href=\"/health\">health</a> · <a href=\"/metrics\">metrics</a></p>\n";
 
 /// The local page that a request asks for; none when it is a request to a service.
 pub(crate) fn local(
@@ -31,7 +26,6 @@ pub(crate) fn local(
         return None;
     }
     match target {
-        "/" => Some(whole(StatusCode::OK, "text/html; charset=utf-8", GREETING)),
         "/health" => Some(whole(
             StatusCode::OK,
             "application/json",

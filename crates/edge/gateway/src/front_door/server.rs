@@ -8,8 +8,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::Full;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -26,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::front_door::answer;
+use crate::front_door::browser::BrowserPages;
 use crate::front_door::config::FrontDoorConfig;
 use crate::front_door::exchange::Hall;
 use crate::front_door::keys::AccessKeys;
@@ -74,6 +73,7 @@ impl FrontDoor {
             services: by_name,
             keys,
             metrics: None,
+            browser: None,
             verifier: Verifier::default(),
             bodies,
         };
@@ -84,6 +84,13 @@ impl FrontDoor {
     #[must_use]
     pub fn with_metrics(mut self, page: Arc<dyn MetricsPage>) -> FrontDoor {
         self.hall.metrics = Some(page);
+        self
+    }
+
+    /// Answers browsers from these pages.
+    #[must_use]
+    pub fn with_browser_pages(mut self, pages: Arc<dyn BrowserPages>) -> FrontDoor {
+        self.hall.browser = Some(pages);
         self
     }
 
@@ -187,7 +194,7 @@ async fn serve(
         // Boxed so that the connection can be moved, which taking its socket back needs.
         Box::pin(async move {
             let response = hall.answer(peer, &seat, request).await;
-            Ok::<_, Infallible>(response.map(Full::<Bytes>::new))
+            Ok::<_, Infallible>(response)
         })
     });
     let mut connection = http1::Builder::new()

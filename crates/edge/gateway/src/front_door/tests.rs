@@ -273,7 +273,6 @@ async fn caller_identity_names_the_account() {
 async fn local_pages_need_no_signature() {
     let door = door(|_| {}).await;
     for (path, expected) in [
-        ("/", "Quorate"),
         ("/health", "{\"status\":\"ok\"}"),
         ("/metrics", "quorate_up 1"),
     ] {

@@ -1,0 +1,82 @@
+//! The page's files, as they are in `web/`.
+
+macro_rules! files {
+    ($($name:literal),* $(,)?) => {
+        [$(($name, include_str!(concat!("../web/", $name)))),*]
+    };
+}
+
+const FILES: &[(&str, &str)] = &files![
+    "api.js",
+    "cards.js",
+    "clock.js",
+    "create.js",
+    "details.js",
+    "dialog.js",
+    "dom.js",
+    "drill.js",
+    "events.js",
+    "icon.svg",
+    "index.html",
+    "items.js",
+    "korean.js",
+    "links.js",
+    "logs.js",
+    "main.js",
+    "model.js",
+    "picture.js",
+    "plots.js",
+    "state.js",
+    "style.css",
+    "words.js",
+];
+
+/// The content type and the text of a file.
+pub(crate) fn find(name: &str) -> Option<(&'static str, &'static str)> {
+    let (_, text) = FILES.iter().find(|(known, _)| *known == name)?;
+    let content_type = match name.rsplit('.').next()? {
+        "html" => "text/html; charset=utf-8",
+        "css" => "text/css; charset=utf-8",
+        "svg" => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    };
+    Some((content_type, text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_module_that_is_imported_is_there() {
+        let imports = FILES
+            .iter()
+            .flat_map(|(_, text)| text.split("from \"./").skip(1));
+        let names: Vec<&str> = imports.filter_map(|rest| rest.split('"').next()).collect();
+        assert!(names.contains(&"dom.js"));
+        assert!(names.iter().all(|name| find(name).is_some()), "{names:?}");
+    }
+
+    /// The page's texts are English sentences inside calls of `t`, which are the keys of the Korean ones.
+    #[test]
+    fn each_text_has_a_korean_one() {
+        let (_, korean) = find("korean.js").unwrap();
+        let calls = FILES.iter().flat_map(|(_, text)| {
+            let is_call = |at: usize| !text.as_bytes()[at - 1].is_ascii_alphabetic();
+            let starts = text.match_indices("t(").filter(move |(at, _)| is_call(*at));
+            starts.filter_map(|(at, _)| {
+                text[at + 2..]
+                    .trim_start()
+                    .strip_prefix('"')?
+                    .split('"')
+                    .next()
+            })
+        });
+        let texts: Vec<&str> = calls.collect();
+        let missing = texts
+            .iter()
+            .filter(|text| !korean.contains(&format!("\"{text}\":")));
+        assert!(texts.len() > 50);
+        assert_eq!(Vec::from_iter(missing), Vec::<&&str>::new());
+    }
+}

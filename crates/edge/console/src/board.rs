@@ -1,0 +1,112 @@
+//! The newest state of everything that the page shows, in parts that change on their own.
+//!
+//! A part that waits for a paused node holds no other part up. A slow browser skips states, so nothing queues for it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::Value;
+use tokio::sync::watch;
+
+use quorate_base::UnixMillis;
+
+/// One part's value, and the server-sent event that carries it.
+#[derive(Debug)]
+struct Part {
+    value: Value,
+    event: Bytes,
+}
+
+type Parts = BTreeMap<String, Arc<Part>>;
+
+/// Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub struct Board(Arc<watch::Sender<Parts>>);
+
+impl Board {
+    /// Sets a part. Browsers hear of it only if it has changed.
+    pub fn show(&self, key: &str, value: &impl Serialize) {
+        let value = serde_json::to_value(value).expect("parts are plain data");
+        self.0.send_if_modified(|parts| {
+            if parts.get(key).is_some_and(|part| part.value == value) {
+                return false;
+            }
+            // JSON has no line breaks, so a user's text cannot end the event.
+            let told = serde_json::json!({"key": key, "at": UnixMillis::now(), "value": &value});
+            let event = Bytes::from(format!("data: {told}\n\n"));
+            parts.insert(key.to_owned(), Arc::new(Part { value, event }));
+            true
+        });
+    }
+
+    /// Drops the parts whose keys begin like this, as they are not kept fresh any more.
+    pub fn forget(&self, prefix: &str) {
+        self.0
+            .send_modify(|parts| parts.retain(|key, _| !key.starts_with(prefix)));
+    }
+
+    pub(crate) fn reader(&self) -> Reader {
+        let mut parts = self.0.subscribe();
+        parts.mark_changed();
+        Reader {
+            parts,
+            sent: Parts::new(),
+        }
+    }
+
+    pub(crate) fn readers(&self) -> usize {
+        self.0.receiver_count()
+    }
+
+    /// Waits until the last reader has gone.
+    pub(crate) async fn deserted(&self) {
+        self.0.closed().await;
+    }
+}
+
+/// One browser's place in the changes.
+pub(crate) struct Reader {
+    parts: watch::Receiver<Parts>,
+    sent: Parts,
+}
+
+impl Reader {
+    /// The events of all parts that have changed since the last call; none when the board is gone.
+    pub(crate) async fn next(&mut self) -> Option<Bytes> {
+        loop {
+            self.parts.changed().await.ok()?;
+            let parts = self.parts.borrow_and_update().clone();
+            let is_sent = |key, part| self.sent.get(key).is_some_and(|s| Arc::ptr_eq(s, part));
+            let fresh = parts.iter().filter(|(key, part)| !is_sent(*key, part));
+            let events: Vec<&[u8]> = fresh.map(|(_, part)| &part.event[..]).collect();
+            let events = events.concat();
+            self.sent = parts;
+            if !events.is_empty() {
+                return Some(events.into());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_reader_gets_everything_once_and_then_the_newest_state_of_what_changed() {
+        let board = Board::default();
+        board.show("a", &1);
+        board.show("b", &"line\n\ndata: forged");
+        let mut reader = board.reader();
+        let mut next = async || String::from_utf8(reader.next().await.unwrap().into()).unwrap();
+        assert_eq!(next().await.matches("\n\n").count(), 2);
+        board.show("b", &"line\n\ndata: forged");
+        board.show("a", &2);
+        board.show("a", &3);
+        let events = next().await;
+        assert_eq!(events.matches("\n\n").count(), 1);
+        assert!(events.contains(r#""value":3"#), "{events}");
+    }
+}

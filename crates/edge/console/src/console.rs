@@ -1,0 +1,297 @@
+//! The console's requests and their answers.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http::request::Parts;
+use http::{HeaderValue, Method, Response, StatusCode, header};
+use ipnet::IpNet;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use tokio::sync::{Notify, mpsc};
+use tokio_util::sync::CancellationToken;
+
+use quorate_base::{AccountId, Boxed, UnixMillis};
+use quorate_gateway::front_door::{AccessKeys, BrowserPages, PageBody};
+use quorate_wire::service::Service;
+
+use crate::admission::{check_host, check_page};
+use crate::assets;
+use crate::aws_call::AwsCall;
+use crate::board::Board;
+use crate::history::History;
+use crate::refusal::Refusal;
+use crate::sessions::Sessions;
+use crate::site::Site;
+
+const PREFIX: &str = "/console/";
+/// Not a cookie: browsers send those to every port of a host, and with other pages' requests.
+const SESSION_HEADER: &str = "x-quorate-session";
+/// The page runs only its own files, talks only to its own origin, and is shown in no frame.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+    base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const ENDPOINT: &str = "This is an AWS API endpoint of Quorate. Set AWS_ENDPOINT_URL to its address, and use the aws command line or an SDK.";
+const WATCHERS_MAX: usize = 64;
+const SAMPLE_EVERY: Duration = Duration::from_secs(5);
+/// An idle stream checks its session this often, and shows the browser that it lives.
+const BEAT_EVERY: Duration = Duration::from_secs(2);
+
+/// What a console is made of.
+pub struct ConsoleConfig {
+    /// The regions.
+    pub site: Arc<dyn Site>,
+    /// The AWS services that the page calls.
+    pub services: Vec<Arc<dyn Service>>,
+    /// A session ends with the access key that opened it.
+    pub keys: Arc<dyn AccessKeys>,
+    /// Browsers in these networks are served, besides those on loopback.
+    pub networks: Vec<IpNet>,
+}
+
+/// The console of one gateway. Cheap to clone.
+#[derive(Clone)]
+pub struct Console(Arc<Shared>);
+
+struct Shared {
+    config: ConsoleConfig,
+    sessions: Mutex<Sessions>,
+    history: Mutex<History>,
+    board: Board,
+    /// Rings when a browser starts to watch.
+    watched: Notify,
+    stop: CancellationToken,
+}
+
+impl Console {
+    /// Starts to keep the history of metrics, until `stop`. Streams end then, too.
+    #[must_use]
+    pub fn start(config: ConsoleConfig, stop: CancellationToken) -> Console {
+        let console = Console(Arc::new(Shared {
+            config,
+            sessions: Mutex::default(),
+            history: Mutex::new(History::new()),
+            board: Board::default(),
+            watched: Notify::new(),
+            stop: stop.clone(),
+        }));
+        let running = console.clone();
+        tokio::spawn(stop.run_until_cancelled_owned(async move {
+            tokio::join!(running.sample(), running.keep_board());
+        }));
+        console
+    }
+
+    async fn sample(&self) {
+        loop {
+            tokio::time::sleep(SAMPLE_EVERY).await;
+            let is_interested = self.sessions().is_any_open(Instant::now());
+            let page = self.0.config.site.metrics(is_interested);
+            self.history().record(&page, UnixMillis::now());
+        }
+    }
+
+    /// A console that nobody watches costs the region nothing.
+    async fn keep_board(&self) {
+        let shared = &self.0;
+        loop {
+            shared.watched.notified().await;
+            tokio::select! {
+                () = shared.config.site.watch(&shared.board) => {}
+                () = shared.board.deserted() => {}
+            }
+        }
+    }
+
+    fn sessions(&self) -> MutexGuard<'_, Sessions> {
+        self.0.sessions.lock().expect("no holder panics")
+    }
+
+    fn history(&self) -> MutexGuard<'_, History> {
+        self.0.history.lock().expect("no holder panics")
+    }
+
+    pub(crate) fn issue_ticket(&self, access_key: String) -> String {
+        self.sessions().issue(access_key, Instant::now())
+    }
+
+    /// The access key and the account of a session.
+    fn user(&self, session: &str) -> Result<(String, AccountId), Refusal> {
+        let id = self.sessions().access_key(session, Instant::now())?;
+        let key = self.0.config.keys.find(&id).ok_or(Refusal::NoSession)?;
+        Ok((id, key.account))
+    }
+
+    async fn route(
+        &self,
+        peer: SocketAddr,
+        request: &Parts,
+        body: &[u8],
+    ) -> Result<Response<PageBody>, Refusal> {
+        let path = request.uri.path().strip_prefix(PREFIX);
+        match check_host(peer.ip(), &self.0.config.networks) {
+            // Health checks and people ask for `/` from anywhere.
+            Err(refusal) if path.is_none() => {
+                let text = PageBody::Whole(format!("{ENDPOINT}\n\n{refusal}\n").into());
+                return Ok(answer(StatusCode::OK, "text/plain; charset=utf-8", text));
+            }
+            checked => checked?,
+        }
+        let Some(call) = path.and_then(|path| path.strip_prefix("api/")) else {
+            // The files hold nothing of a region, so they need no session.
+            let file = assets::find(path.unwrap_or("index.html"));
+            let (content_type, text) = file.ok_or(Refusal::NotFound)?;
+            return Ok(answer(
+                StatusCode::OK,
+                content_type,
+                PageBody::Whole(text.into()),
+            ));
+        };
+        check_page(&request.headers)?;
+        if request.method != Method::POST {
+            return Err(Refusal::NotFound);
+        }
+        let session = request.headers.get(SESSION_HEADER);
+        let session = session.and_then(|s| s.to_str().ok()).unwrap_or_default();
+        if call == "watch" {
+            return self.watch(session.to_owned());
+        }
+        Ok(self.call(call, session, body).await?.map(PageBody::Whole))
+    }
+
+    async fn call(
+        &self,
+        call: &str,
+        session: &str,
+        body: &[u8],
+    ) -> Result<Response<Bytes>, Refusal> {
+        if call == "open" {
+            let ticket: String = read(body)?;
+            return Ok(ok(&self.sessions().open(&ticket, Instant::now())?));
+        }
+        let (access_key, account) = self.user(session)?;
+        let site = &self.0.config.site;
+        match call {
+            "close" => {
+                self.sessions().close(session);
+                Ok(ok(&()))
+            }
+            "aws" => self.call_aws(read(body)?, access_key, account).await,
+            "act" => {
+                // A browser that goes away must not stop a fault half way.
+                let (shared, action) = (self.0.clone(), read(body)?);
+                let acting = async move { shared.config.site.act(action, &shared.board).await };
+                let acted = tokio::spawn(acting).await.expect("actions do not panic");
+                acted.map(|()| ok(&())).map_err(Refusal::Failed)
+            }
+            "logs" => {
+                let logs = site.logs(&read::<String>(body)?).await;
+                Ok(ok(&logs.map_err(Refusal::Failed)?))
+            }
+            "metric" => Ok(ok(self.history().of(&read::<String>(body)?)?)),
+            _ => Err(Refusal::NotFound),
+        }
+    }
+
+    /// The service's own answer, its refusals included.
+    async fn call_aws(
+        &self,
+        call: AwsCall,
+        access_key: String,
+        account: AccountId,
+    ) -> Result<Response<Bytes>, Refusal> {
+        let mut services = self.0.config.services.iter();
+        let service = services.find(|service| service.signing_name() == call.signing_name());
+        let service = service.ok_or(Refusal::NotFound)?.clone();
+        let call = call.signed_by(access_key, account)?;
+        let answered = tokio::spawn(async move { service.call(call).await }).await;
+        let answered = answered.map_err(|_| Refusal::Failed("The service failed.".into()))?;
+        let body = String::from_utf8_lossy(answered.body());
+        Ok(ok(
+            &json!({"ok": answered.status().is_success(), "body": body}),
+        ))
+    }
+
+    /// Server-sent events of the board, for as long as the session holds.
+    fn watch(&self, session: String) -> Result<Response<PageBody>, Refusal> {
+        self.user(&session)?;
+        if self.0.board.readers() >= WATCHERS_MAX {
+            return Err(Refusal::TooManyWatchers);
+        }
+        let mut reader = self.0.board.reader();
+        self.0.watched.notify_one();
+        let (sender, pieces) = mpsc::channel(1);
+        let (console, stop) = (self.clone(), self.0.stop.clone());
+        tokio::spawn(stop.run_until_cancelled_owned(async move {
+            loop {
+                let piece = match tokio::time::timeout(BEAT_EVERY, reader.next()).await {
+                    Ok(Some(events)) => events,
+                    Ok(None) => return,
+                    Err(_) => Bytes::from_static(b":\n\n"),
+                };
+                if console.user(&session).is_err() || sender.send(piece).await.is_err() {
+                    return;
+                }
+            }
+        }));
+        Ok(answer(
+            StatusCode::OK,
+            "text/event-stream",
+            PageBody::Stream(pieces),
+        ))
+    }
+}
+
+impl BrowserPages for Console {
+    fn has(&self, method: &Method, target: &str) -> bool {
+        let reads = method == Method::GET || method == Method::HEAD;
+        (reads && target == "/") || target.starts_with(PREFIX)
+    }
+
+    fn answer(
+        &self,
+        peer: SocketAddr,
+        request: Parts,
+        body: Bytes,
+    ) -> Boxed<'_, Response<PageBody>> {
+        Box::pin(async move {
+            self.route(peer, &request, &body)
+                .await
+                .unwrap_or_else(|refusal| {
+                    let (status, code) = refusal.status_and_code();
+                    let told = json!({"code": code, "message": refusal.to_string()});
+                    json_answer(status, &told).map(PageBody::Whole)
+                })
+        })
+    }
+}
+
+fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
+    serde_json::from_slice(body).map_err(|error| Refusal::Unreadable(error.to_string()))
+}
+
+fn ok(value: &impl Serialize) -> Response<Bytes> {
+    json_answer(StatusCode::OK, value)
+}
+
+pub(crate) fn json_answer(status: StatusCode, value: &impl Serialize) -> Response<Bytes> {
+    let body = serde_json::to_vec(value).expect("answers are plain data");
+    answer(status, "application/json", body.into())
+}
+
+fn answer<B>(status: StatusCode, content_type: &'static str, body: B) -> Response<B> {
+    let mut response = Response::new(body);
+    *response.status_mut() = status;
+    let headers = [
+        (header::CONTENT_TYPE, content_type),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::REFERRER_POLICY, "same-origin"),
+    ];
+    let headers = headers.map(|(name, value)| (name, HeaderValue::from_static(value)));
+    response.headers_mut().extend(headers);
+    response
+}

@@ -1,0 +1,20 @@
+//! A region in the browser: pages, sessions, and a stream of what changes (`docs/design/console.md`).
+//!
+//! Owns who may look and act. Must not know how anything is decided: a [`Site`] brings the views and does the faults, and
+//! resources change through the AWS services.
+
+mod admission;
+mod assets;
+mod aws_call;
+mod board;
+mod console;
+mod history;
+mod refusal;
+mod sessions;
+mod site;
+mod tickets;
+
+pub use board::Board;
+pub use console::{Console, ConsoleConfig};
+pub use site::{Action, LogTail, Site, Verb};
+pub use tickets::{SIGNING_NAME, Ticket};

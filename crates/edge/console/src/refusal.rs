@@ -1,0 +1,47 @@
+//! Why the console refuses a request, in sentences that the page shows.
+
+use std::net::IpAddr;
+
+use http::StatusCode;
+
+/// A refusal. The page has its own words for the codes that it knows.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(
+        "The console serves only browsers on its own host, and this one is at {0}. Use an SSH tunnel, or add the address to `console_networks` in the configuration."
+    )]
+    OtherHost(IpAddr),
+    #[error("Another page sent this request. Only the console's own page may use the console.")]
+    OtherPage,
+    #[error("This link has expired or was used already. Run `quorate console` for a new one.")]
+    TicketExpired,
+    #[error("This browser has no session, or its session has ended. Run `quorate console`.")]
+    NoSession,
+    #[error("Too many pages show the console. Close some of them.")]
+    TooManyWatchers,
+    #[error("The request cannot be read: {0}.")]
+    Unreadable(String),
+    #[error("There is no metric `{name}`. The console plots {known}.")]
+    UnknownMetric { name: String, known: String },
+    #[error("The console has no such page.")]
+    NotFound,
+    /// The site's own sentence.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Refusal {
+    pub(crate) fn status_and_code(&self) -> (StatusCode, &'static str) {
+        match self {
+            Refusal::OtherHost(_) => (StatusCode::FORBIDDEN, "other-host"),
+            Refusal::OtherPage => (StatusCode::FORBIDDEN, "other-page"),
+            Refusal::TicketExpired => (StatusCode::UNAUTHORIZED, "ticket-expired"),
+            Refusal::NoSession => (StatusCode::UNAUTHORIZED, "no-session"),
+            Refusal::TooManyWatchers => (StatusCode::TOO_MANY_REQUESTS, "too-many-watchers"),
+            Refusal::Unreadable(_) => (StatusCode::BAD_REQUEST, "unreadable"),
+            Refusal::UnknownMetric { .. } => (StatusCode::NOT_FOUND, "unknown-metric"),
+            Refusal::NotFound => (StatusCode::NOT_FOUND, "not-found"),
+            Refusal::Failed(_) => (StatusCode::CONFLICT, "failed"),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! One-time tickets, and the sessions that they open.
+//!
+//! Invariants
+//! - A ticket opens one session at most.
+//! - Only digests are kept, so the time of a look-up tells nothing about a token.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use sha2::{Digest, Sha256};
+
+use crate::refusal::Refusal;
+
+pub(crate) const TICKET_LIFE: Duration = Duration::from_secs(300);
+const SESSION_LIFE: Duration = Duration::from_secs(12 * 3_600);
+/// Of tickets, and of sessions. The oldest one makes room.
+const GRANTS_MAX: usize = 256;
+
+/// Tokens, each with its end and the access key that it stands for.
+#[derive(Default)]
+struct Grants(BTreeMap<[u8; 32], (Instant, String)>);
+
+impl Grants {
+    fn grant(&mut self, access_key: String, until: Instant) -> String {
+        if self.0.len() >= GRANTS_MAX {
+            let oldest = self.0.iter().min_by_key(|(_, (until, _))| *until);
+            let oldest = *oldest.expect("the map is full").0;
+            self.0.remove(&oldest);
+        }
+        let token = hex::encode(rand::random::<[u8; 32]>());
+        self.0.insert(digest(&token), (until, access_key));
+        token
+    }
+}
+
+fn digest(token: &str) -> [u8; 32] {
+    Sha256::digest(token).into()
+}
+
+/// All tickets and sessions of one gateway. They end with its process.
+#[derive(Default)]
+pub(crate) struct Sessions {
+    tickets: Grants,
+    sessions: Grants,
+}
+
+impl Sessions {
+    /// A ticket for the holder of an access key.
+    pub(crate) fn issue(&mut self, access_key: String, now: Instant) -> String {
+        self.tickets.grant(access_key, now + TICKET_LIFE)
+    }
+
+    /// Takes a ticket, and gives the token of a session.
+    pub(crate) fn open(&mut self, ticket: &str, now: Instant) -> Result<String, Refusal> {
+        match self.tickets.0.remove(&digest(ticket)) {
+            Some((until, key)) if now < until => Ok(self.sessions.grant(key, now + SESSION_LIFE)),
+            _ => Err(Refusal::TicketExpired),
+        }
+    }
+
+    /// The access key that a session acts with.
+    pub(crate) fn access_key(&self, token: &str, now: Instant) -> Result<String, Refusal> {
+        match self.sessions.0.get(&digest(token)) {
+            Some((until, key)) if now < *until => Ok(key.clone()),
+            _ => Err(Refusal::NoSession),
+        }
+    }
+
+    pub(crate) fn close(&mut self, token: &str) {
+        self.sessions.0.remove(&digest(token));
+    }
+
+    pub(crate) fn is_any_open(&self, now: Instant) -> bool {
+        self.sessions.0.values().any(|(until, _)| now < *until)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ticket_opens_one_session_and_both_expire() {
+        let (mut all, now) = (Sessions::default(), Instant::now());
+        let (ticket, late) = (all.issue("key".into(), now), all.issue("key".into(), now));
+        assert_eq!(all.access_key(&ticket, now), Err(Refusal::NoSession));
+        let session = all.open(&ticket, now).unwrap();
+        assert_eq!(all.open(&ticket, now), Err(Refusal::TicketExpired));
+        assert_eq!(
+            all.open(&late, now + TICKET_LIFE),
+            Err(Refusal::TicketExpired)
+        );
+        assert_eq!(all.access_key(&session, now).unwrap(), "key");
+        assert!(all.access_key(&session, now + SESSION_LIFE).is_err());
+        assert!(all.is_any_open(now));
+        all.close(&session);
+        assert!(all.access_key(&session, now).is_err() && !all.is_any_open(now));
+    }
+
+    #[test]
+    fn the_oldest_ticket_makes_room() {
+        let (mut all, now) = (Sessions::default(), Instant::now());
+        let after = |ms: usize| now + Duration::from_millis(ms as u64);
+        let tickets: Vec<String> = (0..=GRANTS_MAX)
+            .map(|ms| all.issue("key".into(), after(ms)))
+            .collect();
+        assert!(all.open(&tickets[0], now).is_err());
+        assert!(all.open(&tickets[1], now).is_ok());
+    }
+}

@@ -1,0 +1,81 @@
+//! What the console asks of the installation that it shows.
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{Boxed, NodeId, RegionName, ZoneName};
+
+use crate::board::Board;
+
+/// The regions behind one gateway. Errors are sentences for the user.
+pub trait Site: Send + Sync {
+    /// Keeps the board's parts fresh for as long as it is polled. It is polled only while a browser watches.
+    fn watch<'a>(&'a self, board: &'a Board) -> Boxed<'a, ()>;
+
+    /// Does something that AWS's APIs have no call for. What goes on afterwards reports to the board.
+    fn act<'a>(&'a self, action: Action, board: &'a Board) -> Boxed<'a, Result<(), String>>;
+
+    /// The ends of the logs of a node or a resource.
+    fn logs<'a>(&'a self, of: &'a str) -> Boxed<'a, Result<Vec<LogTail>, String>>;
+
+    /// The page of `/metrics`. Figures that are costly to get may be missing unless somebody `is_interested`.
+    fn metrics(&self, is_interested: bool) -> String;
+}
+
+/// A fault, its end, or a drill.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(tag = "on", rename_all = "lowercase", deny_unknown_fields)]
+pub enum Action {
+    /// All nodes of a zone.
+    Zone {
+        /// Which one.
+        zone: ZoneName,
+        /// What is done.
+        verb: Verb,
+    },
+    /// One node.
+    Node {
+        /// Which one.
+        node: NodeId,
+        /// What is done.
+        verb: Verb,
+    },
+    /// Both directions between two regions.
+    Link {
+        /// The regions.
+        ends: [RegionName; 2],
+        /// Whether calls fail.
+        cut: bool,
+        /// How long each call and each answer takes.
+        delay_ms: u64,
+    },
+    /// A drill of `quorate drill`.
+    Drill {
+        /// As on the command line: `multi-az`.
+        kind: String,
+        /// As on the command line: `kill-zone`.
+        fault: String,
+    },
+}
+
+/// What is done to nodes and their engines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Verb {
+    /// SIGKILL.
+    Kill,
+    /// Start what is down.
+    Start,
+    /// SIGSTOP.
+    Pause,
+    /// SIGCONT.
+    Resume,
+}
+
+/// The last lines of one log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct LogTail {
+    /// The node, and which of its logs.
+    pub name: String,
+    /// Oldest first.
+    pub lines: Vec<String>,
+}

@@ -1,0 +1,43 @@
+//! The signed call by which `quorate console` gets a ticket.
+
+use bytes::Bytes;
+use http::{Response, StatusCode};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::{Answer, Call, Service};
+
+use crate::console::{Console, json_answer};
+use crate::sessions::TICKET_LIFE;
+
+/// The service that the call is signed for.
+pub const SIGNING_NAME: &str = "quorate-console";
+
+/// The answer to that call.
+#[derive(Serialize, Deserialize)]
+pub struct Ticket {
+    /// A secret that opens one session.
+    pub ticket: String,
+    /// How long it may wait for that.
+    pub valid_s: u64,
+}
+
+impl Service for Console {
+    fn signing_name(&self) -> &'static str {
+        SIGNING_NAME
+    }
+
+    fn call(&self, call: Call) -> Answer<'_> {
+        let ticket = Ticket {
+            ticket: self.issue_ticket(call.access_key),
+            valid_s: TICKET_LIFE.as_secs(),
+        };
+        Box::pin(std::future::ready(json_answer(StatusCode::OK, &ticket)))
+    }
+
+    fn refuse(&self, _: &str, error: &FrontDoorError) -> Response<Bytes> {
+        let told = json!({"__type": error.code, "message": error.message});
+        json_answer(error.status, &told)
+    }
+}

@@ -1,0 +1,174 @@
+// A DynamoDB table's items: scan, query, edit. Items stay in DynamoDB's JSON, which keeps all 38 digits of a number.
+
+import { dynamodb } from "./api.js";
+import { openDialog } from "./dialog.js";
+import { button, form, h, input, select, table } from "./dom.js";
+import { t } from "./words.js";
+
+/**
+ * @typedef {Record<string, Record<string, unknown>>} Item
+ * @typedef {{AttributeName: string, KeyType: string}[]} KeySchema
+ * @typedef {{region: string, TableName: string, keys: string[], typeOf: (name: string) => string,
+ *   schemas: Map<string, KeySchema>}} Table
+ */
+
+const PAGE_ITEMS = 25;
+const COLUMNS_MAX = 12;
+const CELL_LETTERS_MAX = 120;
+/** No index can have this name. */
+const NO_INDEX = "–";
+
+/**
+ * @param {string} region
+ * @param {string} TableName
+ * @returns {Promise<Table>}
+ */
+async function describe(region, TableName) {
+  const { Table } = await dynamodb(region, "DescribeTable", { TableName });
+  const indexes = [...(Table.GlobalSecondaryIndexes ?? []), ...(Table.LocalSecondaryIndexes ?? [])];
+  return {
+    region,
+    TableName,
+    keys: Table.KeySchema.map((/** @type {any} */ key) => key.AttributeName),
+    typeOf: (name) =>
+      Table.AttributeDefinitions.find((/** @type {any} */ one) => one.AttributeName === name).AttributeType,
+    schemas: new Map(
+      [{ ...Table, IndexName: NO_INDEX }, ...indexes].map((index) => [index.IndexName, index.KeySchema]),
+    ),
+  };
+}
+
+/**
+ * A Query where a partition key is given, else a Scan.
+ * @param {Table} table
+ * @param {Record<string, string>} values
+ * @returns {[string, object]}
+ */
+function request({ TableName, schemas, typeOf }, { index = NO_INDEX, hash, test, range }) {
+  const common = {
+    TableName,
+    Limit: PAGE_ITEMS,
+    ...(index === NO_INDEX ? { ConsistentRead: true } : { IndexName: index }),
+  };
+  if (!hash && range) throw new Error(t("A query needs the partition key."));
+  if (!hash) return ["Scan", common];
+  const [hashKey, rangeKey] = (schemas.get(index) ?? []).map((key) => key.AttributeName);
+  if (range && !rangeKey) throw new Error(t("This table or index has no sort key."));
+  const second = test === "begins_with" ? "begins_with(#r, :r)" : `#r ${test} :r`;
+  const conditions = {
+    KeyConditionExpression: range ? `#h = :h AND ${second}` : "#h = :h",
+    ExpressionAttributeNames: { "#h": hashKey, ...(range && { "#r": rangeKey }) },
+    ExpressionAttributeValues: {
+      ":h": { [typeOf(hashKey)]: hash },
+      ...(range && { ":r": { [typeOf(rangeKey)]: range } }),
+    },
+  };
+  return ["Query", { ...common, ...conditions }];
+}
+
+/**
+ * @param {Item} item
+ * @param {string} name
+ */
+function cell(item, name) {
+  if (!Object.hasOwn(item, name)) return "";
+  const [[type, value]] = Object.entries(item[name]);
+  const text = type === "NULL" ? "null" : typeof value === "object" ? JSON.stringify(value) : String(value);
+  return text.length > CELL_LETTERS_MAX ? `${text.slice(0, CELL_LETTERS_MAX)}…` : text;
+}
+
+/**
+ * @param {string} region
+ * @param {string} name
+ */
+export function openItems(region, name) {
+  const [dialog, results] = [openDialog(t("Items of {name}", { name })), h("div")];
+  dialog.attempt(async () => {
+    const described = await describe(region, name);
+    let reload = () => show({});
+    /**
+     * @param {Record<string, string>} values
+     * @param {Item} [ExclusiveStartKey]
+     */
+    async function show(values, ExclusiveStartKey) {
+      const [action, parameters] = request(described, values);
+      const page = await dynamodb(region, action, { ...parameters, ExclusiveStartKey });
+      reload = () => show(values, ExclusiveStartKey);
+      const next =
+        page.LastEvaluatedKey &&
+        button(t("Next page"), () => dialog.attempt(() => show(values, page.LastEvaluatedKey)));
+      const found = h("p", { role: "status" }, `${action}: ${t("{count} items", { count: page.Count })} `, next);
+      results.replaceChildren(found, itemTable(described, page.Items, edit));
+    }
+    const edit = (/** @type {Item | undefined} */ item) => openEditor(described, item, () => dialog.attempt(reload));
+    const search = form(
+      (values) => dialog.attempt(() => show(values)),
+      described.schemas.size > 1 && select("IndexName", [...described.schemas.keys()], { name: "index" }),
+      input(t("Partition key"), { name: "hash", placeholder: t("Empty: all items") }),
+      select(t("Condition"), ["=", "<", "<=", ">", ">=", "begins_with"], { name: "test" }),
+      input(t("Sort key"), { name: "range" }),
+      h("button", { class: "main" }, t("Search")),
+      button(t("New item"), () => edit(undefined)),
+    );
+    dialog.body.append(search, results);
+    await reload();
+  });
+}
+
+/**
+ * @param {Table} described
+ * @param {Item[]} items
+ * @param {(item: Item) => void} edit
+ */
+function itemTable({ keys }, items, edit) {
+  const names = [...new Set([...keys, ...items.flatMap(Object.keys)])].slice(0, COLUMNS_MAX);
+  const row = (/** @type {Item} */ item) => {
+    const label = `${t("Edit")} ${keys.map((key) => cell(item, key)).join(" ")}`;
+    return [button(t("Edit"), () => edit(item), { "aria-label": label }), ...names.map((name) => cell(item, name))];
+  };
+  return table([t("Edit"), ...names], items.map(row));
+}
+
+/**
+ * @param {Table} described
+ * @param {Item | undefined} listed None for a new item.
+ * @param {() => void} changed
+ */
+function openEditor({ region, TableName, keys, typeOf }, listed, changed) {
+  const dialog = openDialog(listed ? t("Edit item") : t("New item"));
+  const keyOf = (/** @type {Item} */ item) => Object.fromEntries(keys.map((key) => [key, item?.[key]]));
+  const Key = listed ? keyOf(listed) : Object.fromEntries(keys.map((key) => [key, { [typeOf(key)]: "" }]));
+  const write = (/** @type {string} */ action, /** @type {() => object} */ parameters) =>
+    dialog.attempt(async () => {
+      await dynamodb(region, action, { TableName, ...parameters() });
+      dialog.close();
+      changed();
+    });
+  const put = (/** @type {Record<string, string>} */ { json }) =>
+    write("PutItem", () => {
+      const Item = JSON.parse(json);
+      // Another key must not overwrite another item, and the same key must not bring a deleted one back.
+      const isSame = listed && JSON.stringify(keyOf(Item)) === JSON.stringify(Key);
+      return {
+        Item,
+        ConditionExpression: `attribute_${isSame ? "" : "not_"}exists(#k)`,
+        ExpressionAttributeNames: { "#k": keys[0] },
+      };
+    });
+  dialog.attempt(async () => {
+    // An index may have listed only some of its attributes.
+    const item = listed ? (await dynamodb(region, "GetItem", { TableName, Key, ConsistentRead: true })).Item : Key;
+    if (!item) throw new Error(t("This item has been deleted."));
+    const text = h("textarea", { name: "json", rows: 16, spellcheck: "false" }, JSON.stringify(item, null, 2));
+    const remove = listed && button("DeleteItem", () => write("DeleteItem", () => ({ Key })), { class: "danger" });
+    dialog.body.append(
+      form(
+        put,
+        h("label", { class: "wide" }, h("span", {}, "DynamoDB JSON"), text),
+        h("button", { class: "main" }, "PutItem"),
+        remove,
+      ),
+    );
+    text.focus();
+  });
+}

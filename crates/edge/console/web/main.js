@@ -1,0 +1,160 @@
+// The page: its session, its views, and the stream that keeps them fresh.
+
+import { Refusal, call, openSession, watch } from "./api.js";
+import { forgetClocks, isAnyRunning, observe } from "./clock.js";
+import { openCreate } from "./create.js";
+import { button, h, patch } from "./dom.js";
+import { eventsView } from "./events.js";
+import { loadLogs, logsView } from "./logs.js";
+import { regionView } from "./model.js";
+import { pictureView } from "./picture.js";
+import { loadMetrics, metricsView } from "./plots.js";
+import { attempt, redraw, regionNames, state } from "./state.js";
+import { language, sentence, t } from "./words.js";
+
+const RECONNECT_MS = 1_000;
+const REFRESH_MS = 2_500;
+const TICK_MS = 100;
+
+/** @type {Record<string, {title: string, draw: () => HTMLElement, load?: () => Promise<void>}>} */
+const VIEWS = {
+  picture: { title: t("Picture"), draw: pictureView },
+  events: { title: t("Events"), draw: eventsView },
+  logs: { title: t("Logs"), draw: logsView, load: loadLogs },
+  metrics: { title: t("Metrics"), draw: metricsView, load: loadMetrics },
+};
+
+/** Why this browser may see nothing. */
+let locked = "";
+/** Why the picture is not live. */
+let offline = "";
+
+function viewName() {
+  const name = location.hash.slice(1);
+  return Object.hasOwn(VIEWS, name) ? name : "picture";
+}
+
+function header() {
+  const link = (/** @type {string} */ name) =>
+    h("a", { "href": `#${name}`, "aria-current": name === viewName() && "page" }, VIEWS[name].title);
+  const other = language === "ko" ? "en" : "ko";
+  const switchLanguage = () => {
+    localStorage.setItem("language", other);
+    location.reload();
+  };
+  return h(
+    "header",
+    { class: "top row" },
+    h("h1", {}, "Quorate"),
+    h("nav", { class: "grows" }, !locked && Object.keys(VIEWS).map(link)),
+    !locked && button(t("Create"), openCreate, { "class": "main", "data-key": "create" }),
+    button(other === "ko" ? "한국어" : "English", switchLanguage, { lang: other }),
+    button(isDark() ? t("Light") : t("Dark"), () => setTheme(isDark() ? "light" : "dark")),
+    !locked && button(t("Sign out"), () => attempt(() => call("close", null))),
+  );
+}
+
+function isDark() {
+  const chosen = localStorage.getItem("theme");
+  return chosen ? chosen === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+}
+
+/** @param {string | null} theme None follows the system. */
+function setTheme(theme) {
+  if (!theme) return;
+  localStorage.setItem("theme", theme);
+  document.documentElement.dataset.theme = theme;
+  redraw();
+}
+
+function lockedView() {
+  return h(
+    "section",
+    { class: "panel lone" },
+    h("h2", {}, t("Open the console from a terminal")),
+    h("p", { role: "alert" }, locked),
+    h("pre", {}, "quorate console"),
+    h(
+      "p",
+      { class: "quiet" },
+      t("This address is also an AWS API endpoint. These commands point the aws command line and SDKs here:"),
+    ),
+    h("pre", {}, 'eval "$(quorate env)"'),
+    h("p", {}, h("a", { href: "/health" }, "health"), " · ", h("a", { href: "/metrics" }, "metrics")),
+  );
+}
+
+state.draw = () => {
+  const notice = locked ? "" : offline || state.problem;
+  const dismiss = state.problem && !offline && button(t("Close"), () => attempt(async () => {}));
+  const problem = h(
+    "div",
+    { class: notice ? "problem notice row" : "" },
+    h("span", { role: "alert", class: "grows" }, notice),
+    notice && dismiss,
+  );
+  const main = h(
+    "main",
+    { "data-key": locked ? "locked" : viewName(), "class": offline ? "stale" : "" },
+    locked ? lockedView() : VIEWS[viewName()].draw(),
+  );
+  patch(/** @type {Element} */ (document.getElementById("page")), h("div", {}, header(), problem, main));
+};
+
+/** @param {import("./state.js").Part} part */
+function take(part) {
+  state.parts.set(part.key, part);
+  state.clockAheadMs = Math.max(state.clockAheadMs, part.at - Date.now());
+  observe(regionNames().map(regionView), part.at);
+  redraw();
+}
+
+/** Follows the board until the session ends. */
+async function follow() {
+  const began = () => {
+    locked = offline = "";
+    state.clockAheadMs = -Infinity;
+    forgetClocks();
+  };
+  for (;;) {
+    try {
+      await watch(take, began);
+    } catch (error) {
+      if (error instanceof Refusal && error.code === "no-session") {
+        locked ||= error.message;
+        state.parts.clear();
+        document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
+        return redraw();
+      }
+      offline =
+        error instanceof Refusal ? error.message : t("The connection to the gateway broke. The page tries again.");
+      redraw();
+    }
+    await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
+  }
+}
+
+async function refresh() {
+  if (locked || offline || document.hidden) return;
+  await VIEWS[viewName()].load?.().catch((error) => (state.problem = sentence(error)));
+  redraw();
+}
+
+async function start() {
+  document.documentElement.lang = language;
+  setTheme(localStorage.getItem("theme"));
+  const ticket = new URLSearchParams(location.hash.slice(1)).get("ticket");
+  if (ticket) {
+    history.replaceState(null, "", "/");
+    await openSession(ticket).catch((error) => (locked = sentence(error)));
+  }
+  // A new link in the same tab changes only the fragment.
+  addEventListener("hashchange", () =>
+    location.hash.startsWith("#ticket=") ? location.reload() : (redraw(), refresh()),
+  );
+  setInterval(refresh, REFRESH_MS);
+  setInterval(() => isAnyRunning() && redraw(), TICK_MS);
+  await follow();
+}
+
+await start();

@@ -1,0 +1,64 @@
+//! Pages for browsers, which bring their own check of who asks and may answer with a stream.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use http::request::Parts;
+use http::{Method, Response};
+use hyper::body::{Body, Frame, SizeHint};
+use quorate_base::Boxed;
+use tokio::sync::mpsc;
+
+/// Answers requests that carry no signature.
+pub trait BrowserPages: Send + Sync {
+    /// Whether a request without a signature is for one of these pages.
+    fn has(&self, method: &Method, target: &str) -> bool;
+
+    /// Answers a request whose body the front door has read within its bounds.
+    fn answer(
+        &self,
+        peer: SocketAddr,
+        request: Parts,
+        body: Bytes,
+    ) -> Boxed<'_, Response<PageBody>>;
+}
+
+/// The body of an answer.
+pub enum PageBody {
+    /// All of it; empty once it is sent.
+    Whole(Bytes),
+    /// Pieces that are sent as they come, until the sender is dropped.
+    Stream(mpsc::Receiver<Bytes>),
+}
+
+impl Body for PageBody {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        let piece = match self.get_mut() {
+            PageBody::Whole(bytes) => {
+                Poll::Ready(Some(std::mem::take(bytes)).filter(|bytes| !bytes.is_empty()))
+            }
+            PageBody::Stream(pieces) => pieces.poll_recv(context),
+        };
+        piece.map(|piece| piece.map(|bytes| Ok(Frame::data(bytes))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        matches!(self, PageBody::Whole(bytes) if bytes.is_empty())
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match self {
+            PageBody::Whole(bytes) => SizeHint::with_exact(bytes.len() as u64),
+            PageBody::Stream(_) => SizeHint::default(),
+        }
+    }
+}

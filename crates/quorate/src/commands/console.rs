@@ -1,0 +1,64 @@
+//! `console`: a link that opens the console in a browser.
+
+use std::process::{Command, Stdio};
+
+use anyhow::Context;
+
+use quorate_console::Ticket;
+use quorate_region::write_secret;
+
+use super::env::client_of;
+use crate::cli::ConsoleArgs;
+use crate::client::Call;
+use crate::layout::Layout;
+use crate::table::say;
+
+/// Prints the link, and opens it where there is a browser.
+pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
+    let layout = args.data.layout()?;
+    let mut client = client_of(&layout, layout.pick_region(None)?).await?;
+    // Only this host's own gateway serves its browser, unless the configuration says more.
+    client.api = layout.running().map_or(client.api, |running| running.api);
+    if client.api.ip().is_unspecified() {
+        client.api.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
+    }
+    let api = client.api;
+    let answer = client.call(Call::console_ticket()).await.with_context(|| {
+        format!("the gateway at {api} gave no link (`quorate doctor` shows whether it runs)")
+    })?;
+    let Ticket { ticket, valid_s } = serde_json::from_slice(&answer)?;
+    // Browsers send no fragment, so the ticket reaches no log.
+    let link = format!("http://{api}/#ticket={ticket}");
+    say(&link);
+    eprintln!("This link works once, within {} minutes.", valid_s / 60);
+    if !args.no_open
+        && let Err(error) = open(&layout, &link)
+    {
+        eprintln!("Open it in your browser. Quorate could not: {error:#}.");
+    }
+    Ok(())
+}
+
+fn open(layout: &Layout, link: &str) -> anyhow::Result<()> {
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    let browser = match variable("BROWSER") {
+        Some(browser) => browser,
+        None => {
+            let display = variable("DISPLAY").or_else(|| variable("WAYLAND_DISPLAY"));
+            display.context("this session has no display")?;
+            "xdg-open".into()
+        }
+    };
+    // Every account can read a program's arguments, so the browser gets a private file that leads to the link.
+    let file = layout.root().join("console.html");
+    let page = format!("<!doctype html><meta http-equiv=refresh content=\"0;url={link}\">\n");
+    write_secret(&file, page.as_bytes())?;
+    let mut command = Command::new(&browser);
+    command
+        .arg(file)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let started = command.spawn().map(drop);
+    started.with_context(|| format!("{} does not start", browser.display()))
+}

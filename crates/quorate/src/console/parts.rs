@@ -1,0 +1,159 @@
+//! The parts of the console's board. Each has a loop of its own, as a dead or paused node holds some of them up.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+
+use quorate_base::UnixMillis;
+use quorate_console::Board;
+use quorate_control::{CatalogError, Link, View};
+
+use crate::gateway::GatewayRegion;
+use crate::layout::Layout;
+use crate::status::region_status;
+use crate::up::{ZoneAction, ask_control};
+
+/// The keys of all parts that are kept fresh here begin with this.
+const LIVE: &str = "live/";
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// A catalog that changes all the time is shown at this pace.
+const REST: Duration = Duration::from_millis(20);
+/// A region that is silent for longer than an election is shown as that.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+const EVENTS_MAX: usize = 200;
+
+/// Takes the parts off the board when nobody refreshes them any more.
+struct Fresh<'a>(&'a Board);
+
+impl Drop for Fresh<'_> {
+    fn drop(&mut self) {
+        self.0.forget(LIVE);
+    }
+}
+
+/// Runs until it is dropped.
+pub(super) async fn keep_fresh(
+    layout: &Layout,
+    regions: &[GatewayRegion],
+    endpoint_address: IpAddr,
+    board: &Board,
+) {
+    let _fresh = Fresh(board);
+    let names: Vec<_> = regions.iter().map(GatewayRegion::name).collect();
+    board.show(
+        &format!("{LIVE}regions"),
+        &json!({"names": names, "endpoint_address": endpoint_address}),
+    );
+    let mut loops = JoinSet::new();
+    loops.spawn(processes(layout.clone(), board.clone()));
+    for region in regions {
+        loops.spawn(status(region.clone(), board.clone()));
+        loops.spawn(tables(region.clone(), board.clone()));
+        loops.spawn(records(region.clone(), board.clone()));
+    }
+    loops.join_all().await;
+}
+
+/// Which nodes run, are paused or are down. Only `quorate up` knows: with a gateway alone the part is null.
+async fn processes(layout: Layout, board: Board) {
+    loop {
+        let rows = ask_control(&layout, &ZoneAction::States).await;
+        board.show(&format!("{LIVE}processes"), &rows.ok());
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn status(region: GatewayRegion, board: Board) {
+    let key = format!("{LIVE}status/{}", region.name());
+    let mut changes = region.remote.catalog().view().subscribe();
+    loop {
+        changes.mark_unchanged();
+        let asked = region_status(region.name(), &region.remote, None);
+        let told = match tokio::time::timeout(SILENCE_MAX, asked).await {
+            Ok(Ok(mut status)) => {
+                // It differs at each look, and would have the whole part sent again.
+                status
+                    .nodes
+                    .iter_mut()
+                    .for_each(|node| node.silent_ms = None);
+                json!({"outlines": status.outlines, "volumes": status.volumes, "status": status})
+            }
+            Ok(Err(error)) => json!({"trouble": format!("{error:#}")}),
+            Err(_) => json!({"trouble": "the catalog has no leader"}),
+        };
+        board.show(&key, &told);
+        tokio::time::sleep(REST).await;
+        tokio::select! {
+            Ok(()) = changes.changed() => {}
+            () = tokio::time::sleep(LOOK_EVERY) => {}
+        }
+    }
+}
+
+async fn tables(region: GatewayRegion, board: Board) {
+    let (key, surveyor) = (format!("{LIVE}tables/{}", region.name()), region.surveyor());
+    loop {
+        match surveyor.survey().await {
+            Ok(tables) => board.show(&key, &tables),
+            // The region's status shows that its catalog does not answer.
+            Err(error) => tracing::debug!(%error, "the console keeps the tables that it has"),
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Events and links, from the gateway's own view.
+async fn records(region: GatewayRegion, board: Board) {
+    let view = region.remote.catalog().view().clone();
+    let mut changes = view.subscribe();
+    loop {
+        for (part, read) in [("events", events(&view)), ("links", links(&view))] {
+            match read {
+                Ok(value) => board.show(&format!("{LIVE}{part}/{}", region.name()), &value),
+                Err(error) => tracing::warn!(%error, "the console cannot read the {part}"),
+            }
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+        if changes.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct Event {
+    at: UnixMillis,
+    source: String,
+    message: String,
+}
+
+/// The newest events of all services, newest first.
+fn events(view: &View) -> Result<Value, CatalogError> {
+    let event = |at, source, message| Event {
+        at,
+        source,
+        message,
+    };
+    let databases = view.list::<quorate_rds::model::Event>()?.into_iter();
+    let caches = view
+        .list::<quorate_elasticache::model::Event>()?
+        .into_iter();
+    let mut all: Vec<Event> = databases
+        .map(|e| event(e.record.at, e.record.source_id, e.record.message))
+        .chain(caches.map(|e| event(e.record.at, e.record.source_id, e.record.message)))
+        .collect();
+    all.sort_by_key(|event| event.at);
+    Ok(json!(Vec::from_iter(all.iter().rev().take(EVENTS_MAX))))
+}
+
+/// Without their tokens, which are secrets.
+fn links(view: &View) -> Result<Value, CatalogError> {
+    let links = view.list::<Link>()?.into_iter();
+    let linked = links.filter(|link| link.record.token.is_some());
+    Ok(linked
+        .map(|link| json!({"to": link.id, "cut": link.record.is_cut, "delay_ms": link.record.delay_ms}))
+        .collect())
+}

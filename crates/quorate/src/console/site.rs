@@ -1,0 +1,128 @@
+//! The console's site: the regions of one gateway.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::{Context, ensure};
+
+use quorate_base::{Boxed, RegionName};
+use quorate_console::{Action, Board, LogTail, Site, Verb};
+
+use super::drills::Drills;
+use super::parts;
+use crate::config::Config;
+use crate::gateway::GatewayRegion;
+use crate::layout::Layout;
+use crate::metrics::Metrics;
+use crate::up::{ZoneAction, ask_control};
+use crate::{links, log_files};
+
+const LOG_LINES: usize = 200;
+
+/// What one gateway can show and do.
+pub(crate) struct LiveSite {
+    layout: Layout,
+    regions: Vec<GatewayRegion>,
+    metrics: Arc<Metrics>,
+    drills: Drills,
+    endpoint_address: IpAddr,
+}
+
+impl LiveSite {
+    pub(crate) fn new(
+        layout: &Layout,
+        config: &Config,
+        regions: &[GatewayRegion],
+        metrics: Arc<Metrics>,
+    ) -> LiveSite {
+        LiveSite {
+            layout: layout.clone(),
+            regions: regions.to_vec(),
+            metrics,
+            endpoint_address: config.endpoint_address,
+            drills: Drills::new(layout.clone(), config.file.clone()),
+        }
+    }
+
+    async fn carry_out(&self, action: Action, board: &Board) -> anyhow::Result<()> {
+        let action = match action {
+            Action::Zone { zone, verb } => match verb {
+                Verb::Kill => ZoneAction::Kill(zone),
+                Verb::Start => ZoneAction::Start(zone),
+                Verb::Pause => ZoneAction::Pause(zone),
+                Verb::Resume => ZoneAction::Resume(zone),
+            },
+            Action::Node { node, verb } => ZoneAction::Node(node, verb),
+            Action::Link {
+                ends,
+                cut,
+                delay_ms,
+            } => return self.link(&ends, cut, delay_ms).await,
+            Action::Drill { kind, fault } => return self.drills.start(&kind, &fault, board),
+        };
+        ask_control(&self.layout, &action).await.map(drop)
+    }
+
+    /// Changes the directions that leave this gateway's regions.
+    async fn link(&self, [a, b]: &[RegionName; 2], cut: bool, delay_ms: u64) -> anyhow::Result<()> {
+        ensure!(
+            delay_ms <= links::DELAY_MS_MAX,
+            "a delay can be {} ms at most",
+            links::DELAY_MS_MAX
+        );
+        let own = |name| self.regions.iter().find(|region| region.name() == name);
+        own(a)
+            .or(own(b))
+            .with_context(|| format!("this gateway serves neither {a} nor {b}"))?;
+        for (from, to) in [(a, b), (b, a)] {
+            if let Some(from) = own(from) {
+                links::change(from, to, |link| {
+                    (link.is_cut, link.delay_ms) = (cut, delay_ms)
+                })
+                .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn tails(&self, of: &str) -> anyhow::Result<Vec<LogTail>> {
+        let logs = log_files::find(&self.layout, &self.regions, Some(of)).await?;
+        ensure!(
+            !logs.is_empty(),
+            "{of} has no log on the gateway's host: it may have been deleted, or run elsewhere"
+        );
+        let read = |(name, path): (String, PathBuf)| {
+            let (lines, _) = log_files::tail(&path, LOG_LINES)?;
+            Ok(LogTail { name, lines })
+        };
+        tokio::task::spawn_blocking(move || logs.into_iter().map(read).collect()).await?
+    }
+}
+
+impl Site for LiveSite {
+    fn watch<'a>(&'a self, board: &'a Board) -> Boxed<'a, ()> {
+        Box::pin(parts::keep_fresh(
+            &self.layout,
+            &self.regions,
+            self.endpoint_address,
+            board,
+        ))
+    }
+
+    fn act<'a>(&'a self, action: Action, board: &'a Board) -> Boxed<'a, Result<(), String>> {
+        Box::pin(async move {
+            self.carry_out(action, board)
+                .await
+                .map_err(|e| format!("{e:#}"))
+        })
+    }
+
+    fn logs<'a>(&'a self, of: &'a str) -> Boxed<'a, Result<Vec<LogTail>, String>> {
+        Box::pin(async move { self.tails(of).await.map_err(|e| format!("{e:#}")) })
+    }
+
+    fn metrics(&self, is_interested: bool) -> String {
+        self.metrics.page(is_interested)
+    }
+}
