@@ -262,7 +262,7 @@ mod tests {
         let error = EngineStore::new(place.path().to_path_buf()).list();
         let error = error.unwrap_err().to_string();
         assert!(
-            error.contains("postgres-17.5.json") && error.contains("form 2"),
+            error.contains("postgres-17.5.json") && error.contains("format 2"),
             "{error}"
         );
     }
