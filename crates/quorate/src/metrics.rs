@@ -1,7 +1,11 @@
 //! The metrics page of a gateway: its relays, and what the catalogs' leaders know of nodes and members.
 
 mod aurora;
+mod backups;
+mod disks;
 mod dynamodb;
+mod health;
+mod resources;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,7 +19,11 @@ use quorate_dynamodb::survey::Surveyor;
 use quorate_gateway::front_door::MetricsPage;
 use quorate_gateway::relay::Relay;
 
+use crate::metrics::health::Samples;
 use crate::status::{NodeStatus, RegionStatus, ResourceStatus, region_status};
+
+pub(crate) use disks::report_disk;
+pub(crate) use resources::Resource;
 
 /// Time between two questions to a region's leader.
 const REFRESH_EVERY: Duration = Duration::from_secs(5);
@@ -28,6 +36,7 @@ pub(crate) struct Metrics {
     relay: Relay,
     counters: Arc<Counters>,
     regions: Mutex<BTreeMap<RegionName, RegionStatus>>,
+    health: Mutex<BTreeMap<RegionName, Samples>>,
     /// When the page was last read; none before.
     read_at: Mutex<Option<Instant>>,
 }
@@ -38,6 +47,7 @@ impl Metrics {
             relay,
             counters,
             regions: Mutex::default(),
+            health: Mutex::default(),
             read_at: Mutex::default(),
         }
     }
@@ -51,8 +61,17 @@ impl Metrics {
     ) {
         loop {
             let surveyor = self.is_read().then_some(&surveyor);
-            let status = region_status(&region, &remote, surveyor).await;
-            self.take(&region, status.ok());
+            let seen = async {
+                let status = region_status(&region, &remote, surveyor).await?;
+                anyhow::Ok((Samples::gather(&status, &remote).await?, status))
+            };
+            match seen.await {
+                Ok((samples, status)) => self.take(&region, samples, Some(status)),
+                Err(error) => {
+                    tracing::debug!(%region, %error, "the metrics page shows the catalog as down");
+                    self.take(&region, Samples::unanswered(), None);
+                }
+            }
             tokio::time::sleep(REFRESH_EVERY).await;
         }
     }
@@ -66,7 +85,11 @@ impl Metrics {
     }
 
     /// Takes new figures in. Better none than old ones.
-    fn take(&self, region: &RegionName, status: Option<RegionStatus>) {
+    fn take(&self, region: &RegionName, samples: Samples, status: Option<RegionStatus>) {
+        let health = self.health.lock();
+        health
+            .expect("no holder of the lock panics")
+            .insert(region.clone(), samples);
         let mut regions = self.regions.lock().expect("no holder of the lock panics");
         match status {
             Some(status) => regions.insert(region.clone(), status),
@@ -83,6 +106,9 @@ impl Metrics {
         }
         let mut page = String::new();
         relay_families(&mut page, &self.relay);
+        let health = self.health.lock().expect("no holder of the lock panics");
+        health::families(&mut page, &health);
+        drop(health);
         let regions = self.regions.lock().expect("no holder of the lock panics");
         region_families(&mut page, &regions);
         aurora::families(&mut page, &regions);
@@ -172,7 +198,12 @@ fn region_families(page: &mut String, regions: &BTreeMap<RegionName, RegionStatu
 /// A figure of a member, where it has it.
 type Pick = fn(&ResourceStatus) -> Option<u64>;
 
-const MEMBER_FAMILIES: [(&str, &str, Pick); 4] = [
+const MEMBER_FAMILIES: [(&str, &str, Pick); 5] = [
+    (
+        "member_in_sync",
+        "Whether a standby, a reader or a cache's replica runs and could take over.",
+        |m| resources::is_in_sync(m).map(u64::from),
+    ),
     (
         "member_lag_bytes",
         "Log that a follower has not applied.",

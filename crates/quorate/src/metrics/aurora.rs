@@ -15,7 +15,19 @@ const SEGMENTS_MAX: usize = 1_000;
 /// A figure of a volume's log.
 type Pick = fn(&LogStatus) -> u64;
 
-const LOG_FAMILIES: [(&str, &str, &str, Pick); 6] = [
+const LOG_FAMILIES: [(&str, &str, &str, Pick); 8] = [
+    (
+        "aurora_volume_durable_lsn",
+        "The VDL: the volume's log is acknowledged up to this LSN.",
+        "gauge",
+        |log| log.vdl.0,
+    ),
+    (
+        "aurora_volume_complete_lsn",
+        "The VCL: every record up to this LSN has reached a write quorum.",
+        "gauge",
+        |log| log.vcl.0,
+    ),
     (
         "aurora_volume_vdl",
         "The last consistency point of the volume's log: the log is acknowledged up to here.",

@@ -94,26 +94,23 @@ fn loads(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
     }
     loads.sort_by_key(|(_, reads, writes)| std::cmp::Reverse(reads + 3 * writes));
     loads.truncate(PARTITIONS_MAX);
-    let reads = loads
-        .iter()
-        .map(|(labels, reads, _)| (labels.clone(), *reads));
-    family(
-        page,
-        "dynamodb_partition_read_units",
-        "Read units per second recently requested from the partition's replicas.",
-        "gauge",
-        reads,
-    );
-    let writes = loads
-        .iter()
-        .map(|(labels, _, writes)| (labels.clone(), *writes));
-    family(
-        page,
-        "dynamodb_partition_write_units",
-        "Write units per second recently requested from the partition's leader.",
-        "gauge",
-        writes,
-    );
+    // The names without `_per_second` were released, and stay.
+    for ending in ["", "_per_second"] {
+        family(
+            page,
+            &format!("dynamodb_partition_read_units{ending}"),
+            "Read units per second recently requested from the partition's replicas.",
+            "gauge",
+            loads.iter().map(|load| (load.0.clone(), load.1)),
+        );
+        family(
+            page,
+            &format!("dynamodb_partition_write_units{ending}"),
+            "Write units per second recently requested from the partition's leader.",
+            "gauge",
+            loads.iter().map(|load| (load.0.clone(), load.2)),
+        );
+    }
 }
 
 fn replication(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {

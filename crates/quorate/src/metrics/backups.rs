@@ -1,0 +1,84 @@
+//! How the automated backups of each resource are: the figures behind `quorate backups`.
+
+use std::collections::BTreeMap;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Stored, View};
+use quorate_dynamodb::model::{Backup, BackupKind, BackupState};
+use quorate_rds::clusters::backup as cluster_backup;
+use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
+use quorate_rds::decide::backup::{automated_of, restorable_to};
+use quorate_rds::model::{Instance, InstanceBackup, Snapshot, cluster_named};
+
+use crate::metrics::resources::is_at_rest;
+
+/// The backups of one resource.
+#[derive(Default)]
+pub(super) struct BackupHealth {
+    /// The last moment that can be restored, or the resource's creation before there is one.
+    pub(super) latest: Option<UnixMillis>,
+    /// Whether the last trial restore failed, or a table's backup is stuck; none where neither is known.
+    pub(super) is_failing: Option<bool>,
+}
+
+/// By the kind and the id of the resource.
+pub(super) type Backups = BTreeMap<(&'static str, String), BackupHealth>;
+
+pub(super) fn backups(view: &View, now: UnixMillis) -> Result<Backups, CatalogError> {
+    let mut all = Backups::new();
+    of_instances(view, now, &mut all)?;
+    of_clusters(view, now, &mut all)?;
+    for Stored { record, .. } in view.list::<Backup>()? {
+        let goes_on =
+            record.state == BackupState::Open && matches!(record.kind, BackupKind::Continuous(_));
+        if goes_on || record.trouble.is_some() {
+            let health = all.entry(("table", record.table_name.clone())).or_default();
+            health.latest = health.latest.or(goes_on.then(|| record.window(now).1));
+            health.is_failing = health.is_failing.max(Some(record.trouble.is_some()));
+        }
+    }
+    Ok(all)
+}
+
+fn of_instances(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), CatalogError> {
+    let snapshots = view.list::<Snapshot>()?;
+    for Stored { id, record, .. } in view.list::<Instance>()? {
+        let days = record.settings.backup_retention_days;
+        if days == 0 || record.source.is_some() || is_at_rest(record.status.as_str()) {
+            continue;
+        }
+        let log = view.read::<InstanceBackup>(&record.resource_id)?;
+        let log = log.map(|log| log.record).unwrap_or_default();
+        let own = automated_of(&snapshots, &record.resource_id);
+        let last = restorable_to(&log, &own, days, now).pop();
+        let key = match cluster_named(&id) {
+            Some(cluster) => ("db-cluster", cluster.to_owned()),
+            None => ("db-instance", id),
+        };
+        let health = BackupHealth {
+            latest: Some(last.map_or(record.created_at, |stretch| stretch.latest)),
+            is_failing: Some(log.trial.is_some_and(|trial| trial.failure.is_some())),
+        };
+        all.insert(key, health);
+    }
+    Ok(())
+}
+
+fn of_clusters(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), CatalogError> {
+    let snapshots = view.list::<ClusterSnapshot>()?;
+    for Stored { id, record, .. } in view.list::<Cluster>()? {
+        // Without a writer nothing is archived, and nothing changes.
+        if record.writer.is_none() || is_at_rest(&record.status.to_string()) {
+            continue;
+        }
+        let log = view.read::<ClusterBackup>(&record.resource_id)?;
+        let log = log.map(|log| log.record);
+        let last = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now).pop();
+        let health = BackupHealth {
+            latest: Some(last.map_or(record.created_at, |stretch| stretch.latest)),
+            is_failing: None,
+        };
+        all.insert(("db-cluster", id), health);
+    }
+    Ok(())
+}

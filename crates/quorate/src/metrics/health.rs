@@ -1,0 +1,137 @@
+//! The part of the metrics page that alerts read: catalogs, resources as wholes, disks and backups.
+
+use std::collections::BTreeMap;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{CatalogError, Remote};
+use quorate_dynamodb::survey::TableSurvey;
+
+use crate::metrics::backups::backups;
+use crate::metrics::disks::Disk;
+use crate::metrics::family;
+use crate::metrics::resources::Resource;
+use crate::status::RegionStatus;
+
+/// Names and help texts. All are gauges.
+type Family = (&'static str, &'static str);
+
+const CATALOG_UP: Family = (
+    "catalog_up",
+    "Whether the region's catalog answered with a quorum.",
+);
+const TAKES_WRITES: Family = (
+    "resource_takes_writes",
+    "Whether the resource has a running writer, or each of its partitions a leader.",
+);
+const COPIES: Family = (
+    "resource_copies",
+    "Members, segments or replicas of partitions that the resource has a place for.",
+);
+const COPIES_READY: Family = (
+    "resource_ready_copies",
+    "Copies of the resource that run and are in sync.",
+);
+const DISK_FREE: Family = (
+    "node_disk_free_bytes",
+    "Free space of the file system that holds the node's folder.",
+);
+const DISK_SIZE: Family = (
+    "node_disk_size_bytes",
+    "Size of the file system that holds the node's folder.",
+);
+const BACKUP_LAG: Family = (
+    "backup_lag_seconds",
+    "Age of the latest moment to which the resource can be restored.",
+);
+const BACKUP_FAILING: Family = (
+    "backup_failing",
+    "Whether the last trial restore failed, or a table's backup is stuck.",
+);
+
+/// One region's samples: family, labels after the region's, and value.
+pub(super) struct Samples(Vec<(Family, String, u64)>);
+
+impl Samples {
+    /// Of a region whose catalog does not answer.
+    pub(super) fn unanswered() -> Samples {
+        Samples(vec![(CATALOG_UP, String::new(), 0)])
+    }
+
+    pub(super) async fn gather(
+        status: &RegionStatus,
+        remote: &std::sync::Arc<Remote>,
+    ) -> Result<Samples, CatalogError> {
+        let mut samples = Samples(vec![(CATALOG_UP, String::new(), 1)]);
+        for session in remote.sessions().await?.sessions {
+            let (labels, disk) = (format!(",node=\"{}\"", session.node), Disk::of(&session));
+            samples.add(DISK_FREE, &labels, disk.as_ref().map(|d| d.free_bytes));
+            samples.add(DISK_SIZE, &labels, disk.map(|d| d.size_bytes));
+        }
+        let (catalog, now) = (remote.catalog(), UnixMillis::now());
+        for resource in Resource::all(status, catalog.view())? {
+            if !resource.is_at_rest() {
+                let copies = (resource.copies(), resource.copies_ready());
+                let labels = labels(resource.kind, &resource.id);
+                samples.add_resource(&labels, resource.takes_writes(), copies);
+            }
+        }
+        for table in &status.tables {
+            samples.add_table(table);
+        }
+        for ((kind, id), health) in backups(catalog.view(), now)? {
+            let lag_s = health.latest.map(|at| now.millis_since(at) / 1_000);
+            let labels = labels(kind, &id);
+            samples.add(BACKUP_LAG, &labels, lag_s);
+            samples.add(BACKUP_FAILING, &labels, health.is_failing.map(u64::from));
+        }
+        Ok(samples)
+    }
+
+    fn add(&mut self, family: Family, labels: &str, value: Option<u64>) {
+        let sample = value.map(|value| (family, labels.to_owned(), value));
+        self.0.extend(sample);
+    }
+
+    fn add_resource(&mut self, labels: &str, writes: Option<bool>, (all, ready): (usize, usize)) {
+        self.add(TAKES_WRITES, labels, writes.map(u64::from));
+        self.add(COPIES, labels, Some(all as u64));
+        self.add(COPIES_READY, labels, Some(ready as u64));
+    }
+
+    fn add_table(&mut self, table: &TableSurvey) {
+        if matches!(table.status, "CREATING" | "DELETING") {
+            return;
+        }
+        let partitions = || table.partitions.iter().filter(|p| p.state != "creating");
+        let replicas = || partitions().flat_map(|partition| &partition.replicas);
+        let copies = (replicas().count(), replicas().filter(|r| r.answers).count());
+        let mut own = partitions().filter(|partition| partition.index.is_none());
+        let takes_writes =
+            own.all(|p| p.leader.is_some() && p.missing.len() * 2 < p.replicas.len());
+        self.add_resource(&labels("table", &table.name), Some(takes_writes), copies);
+    }
+}
+
+fn labels(kind: &str, id: &str) -> String {
+    format!(",kind=\"{kind}\",id=\"{id}\"")
+}
+
+/// All families.
+pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Samples>) {
+    for wanted @ (name, help) in [
+        CATALOG_UP,
+        TAKES_WRITES,
+        COPIES,
+        COPIES_READY,
+        DISK_FREE,
+        DISK_SIZE,
+        BACKUP_LAG,
+        BACKUP_FAILING,
+    ] {
+        let values = regions.iter().flat_map(|(region, samples)| {
+            let own = samples.0.iter().filter(move |sample| sample.0 == wanted);
+            own.map(move |(_, labels, value)| (format!("{{region=\"{region}\"{labels}}}"), *value))
+        });
+        family(page, name, help, "gauge", values);
+    }
+}
