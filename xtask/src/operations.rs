@@ -16,7 +16,8 @@ What each API offers. All else is refused by name. `cargo xtask operations` writ
 ";
 
 /// Services, and the files whose patterns are their operations.
-const SERVICES: [(&str, &[&str]); 5] = [
+const SERVICES: [(&str, &[&str]); 7] = [
+    ("CloudWatch", &["crates/services/fis/src/alarms/service.rs"]),
     (
         "DynamoDB",
         &[
@@ -33,6 +34,7 @@ const SERVICES: [(&str, &[&str]); 5] = [
         "ElastiCache",
         &["crates/services/elasticache/src/api/dispatch.rs"],
     ),
+    ("FIS", &["crates/services/fis/src/api/service.rs"]),
     ("RDS", &["crates/services/rds/src/api/dispatch.rs"]),
     (
         "Secrets Manager",

@@ -222,6 +222,7 @@ impl Gateway {
             Arc::new(dynamodb),
             Arc::new(DefaultKeyService),
         ];
+        services.extend(crate::fis::fis_services(regions, &services));
         let keys = Arc::new(CatalogKeys { views });
         let console = ConsoleConfig {
             site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),

@@ -16,6 +16,7 @@ mod drill;
 mod engine_logs;
 mod engines;
 mod example;
+mod fis;
 mod gateway;
 mod gateways;
 mod greeting;

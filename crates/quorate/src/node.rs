@@ -260,10 +260,11 @@ pub(crate) async fn run(
     tasks.spawn(server.serve(router));
     tasks.spawn(rds.clone().answer_logins());
     tracing::info!(node = %id, address = %own.info.address, voter = own.info.voter, "node runs");
-    let view = catalog.view().clone();
+    tasks.spawn(crate::fis::follow_outages(&parts, stop.engines.clone()));
     tasks.spawn(follow_engines(engines, rds.clone(), caches.clone()));
-    tasks.spawn(follow_directory(view.clone(), directory));
-    tasks.spawn(keep_session(&own, lease.clone(), view));
+    tasks.spawn(follow_directory(catalog.view().clone(), directory));
+    tasks.spawn(keep_session(&own, lease.clone(), catalog.view().clone()));
+    tasks.spawn(crate::metrics::report_disk(folder.clone(), lease.clone()));
     tasks.spawn(dynamodb.clone().run(stop.all.clone()));
     if let Some(replica) = &replica {
         let on_end = PartitionHost::on_end(&dynamodb);

@@ -98,6 +98,10 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "quorate-fis",
+        &["quorate-base", "quorate-wire", "quorate-control"],
+    ),
+    (
         "quorate-elasticache",
         &[
             "quorate-base",
@@ -174,6 +178,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "quorate-aurora",
             "quorate-dynamodb",
             "quorate-elasticache",
+            "quorate-fis",
             "quorate-gateway",
             "quorate-console",
             "quorate-oracle",

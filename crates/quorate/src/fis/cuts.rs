@@ -1,0 +1,148 @@
+//! Cuts the links between regions for experiments. A link is as it was before once its last hold has ended.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::RegionName;
+use quorate_control::{Catalog, CatalogError, Link, Links, Record, Txn, retry};
+use quorate_fis::Trouble;
+
+use crate::fis::world::Reach;
+
+/// Who keeps a link cut. It changes in one transaction with the link. Id in the catalog: the link's.
+#[derive(Clone, Serialize, Deserialize)]
+struct Cut {
+    holds: BTreeSet<String>,
+    /// Whether somebody had cut the link by hand before the first hold.
+    was_cut: bool,
+}
+
+impl Record for Cut {
+    const TABLE: &'static str = "fis/cut";
+    const VERSION: u32 = 1;
+}
+
+/// Cuts a region off from others, and says what that hits.
+pub(super) async fn isolate(
+    own: &Reach,
+    others: &[RegionName],
+    served: &[Reach],
+    hold: &str,
+) -> Result<String, Trouble> {
+    for (from, to) in ways(own, others, served) {
+        change(from, to, hold, true).await?;
+    }
+    let names: Vec<&str> = others.iter().map(RegionName::as_str).collect();
+    let mut said = format!(
+        "Quorate cut the links between {} and {}, so all their global tables were paused.",
+        own.name,
+        names.join(", ")
+    );
+    for other in others {
+        if !served.iter().any(|reach| reach.name == *other) {
+            said += &format!(" This gateway does not serve {other}, so its writes still arrived.");
+        }
+    }
+    Ok(said)
+}
+
+/// Ends a hold on every link, also where one region does not answer.
+pub(super) async fn rejoin(
+    own: &Reach,
+    others: &[RegionName],
+    served: &[Reach],
+    hold: &str,
+) -> Result<(), Trouble> {
+    let mut result = Ok(());
+    for (from, to) in ways(own, others, served) {
+        result = result.and(change(from, to, hold, false).await);
+    }
+    Ok(result?)
+}
+
+/// The links to the others, and back from those whose catalog this gateway reaches.
+fn ways<'a>(
+    own: &'a Reach,
+    others: &'a [RegionName],
+    served: &'a [Reach],
+) -> Vec<(&'a Reach, &'a RegionName)> {
+    let back = served.iter().filter(|reach| others.contains(&reach.name));
+    let forth = others.iter().map(|other| (own, other));
+    forth.chain(back.map(|from| (from, &own.name))).collect()
+}
+
+async fn change(
+    from: &Reach,
+    to: &RegionName,
+    hold: &str,
+    holds: bool,
+) -> Result<(), CatalogError> {
+    let catalog = from.remote.catalog();
+    let revision = retry(|| async {
+        let txn = transaction(&catalog, to.as_str(), hold, holds).await?;
+        catalog.commit(txn).await
+    });
+    Links::wait_until_seen(catalog.view(), &from.caller, revision.await?).await
+}
+
+async fn transaction(
+    catalog: &Catalog,
+    to: &str,
+    hold: &str,
+    holds: bool,
+) -> Result<Txn, CatalogError> {
+    let Some(link) = catalog.read::<Link>(to).await? else {
+        return Ok(Txn::new().discard::<Cut>(to));
+    };
+    // Each change of the cut rewrites the link, so the link's revision guards both.
+    let before = catalog.read::<Cut>(to).await?.map(|stored| stored.record);
+    let mut cut = before.unwrap_or(Cut {
+        holds: BTreeSet::new(),
+        was_cut: link.record.is_cut,
+    });
+    let mut changed = link.record.clone();
+    if holds {
+        cut.holds.insert(hold.to_owned());
+        changed.is_cut = true;
+    } else if cut.holds.remove(hold) && cut.holds.is_empty() {
+        changed.is_cut &= cut.was_cut;
+    }
+    let txn = Txn::new().replace(&link, &changed);
+    Ok(if cut.holds.is_empty() {
+        txn.discard::<Cut>(to)
+    } else {
+        txn.put(to, &cut)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_link_is_as_before_once_its_last_hold_ends() {
+        for was_cut in [false, true] {
+            let catalog = Catalog::in_memory();
+            let link = Link {
+                is_cut: was_cut,
+                ..Link::default()
+            };
+            catalog.commit(Txn::new().put("eu", &link)).await.unwrap();
+            for (hold, holds, is_cut) in [
+                ("never", false, was_cut),
+                ("one", true, true),
+                ("two", true, true),
+                ("one", false, true),
+                ("one", false, true),
+                ("two", false, was_cut),
+            ] {
+                let txn = transaction(&catalog, "eu", hold, holds).await.unwrap();
+                catalog.commit(txn).await.unwrap();
+                let link = catalog.read::<Link>("eu").await.unwrap().unwrap();
+                assert_eq!(link.record.is_cut, is_cut, "{was_cut} {hold} {holds}");
+            }
+            assert!(catalog.list::<Cut>().await.unwrap().is_empty());
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The order that one replication group loses power in one zone. The zone's nodes carry it out (`power_switch`).
+
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{NodeId, ZoneName};
+use quorate_control::{Record, Session, Txn};
+use quorate_elasticache::model::Cache;
+use quorate_fis::{Hold, Trouble};
+
+use crate::fis::world::Reach;
+
+/// Longest wait for the nodes to confirm, and the time between two questions.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15);
+const ASK_EVERY: Duration = Duration::from_millis(30);
+
+/// Id in the catalog: the hold's.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Outage {
+    pub(super) group: String,
+    /// The folders of the group's members begin with it.
+    pub(super) resource_id: String,
+    pub(super) zone: ZoneName,
+    pub(super) duration_ms: u64,
+}
+
+impl Record for Outage {
+    const TABLE: &'static str = "fis/outage";
+    const VERSION: u32 = 1;
+}
+
+/// The key under which a node reports that it carries out an outage.
+pub(super) fn report_key(id: &str) -> String {
+    format!("fis/outage/{id}")
+}
+
+/// Returns once each live node of the zone has stopped the group's engines.
+pub(super) async fn begin(
+    reach: &Reach,
+    hold: &Hold,
+    group: &str,
+    zone: &ZoneName,
+) -> Result<(), Trouble> {
+    let catalog = reach.remote.catalog();
+    let cache = catalog.read::<Cache>(group).await?;
+    let cache = cache.ok_or_else(|| Trouble(String::from("It does not exist any more.")))?;
+    let outage = Outage {
+        group: group.to_owned(),
+        resource_id: cache.record.resource_id,
+        zone: zone.clone(),
+        duration_ms: u64::try_from(hold.duration.as_millis()).unwrap_or(u64::MAX),
+    };
+    catalog.commit(Txn::new().put(&hold.id, &outage)).await?;
+    let key = report_key(&hold.id);
+    let is_late = |s: &Session| s.node.zone() == *zone && !s.observed.contains_key(&key);
+    late_node(reach, is_late).await?.map_or(Ok(()), |node| {
+        Err(Trouble(format!(
+            "The node {node} did not cut the power. It may run an older release."
+        )))
+    })
+}
+
+/// Returns once no live node holds the engines any more.
+pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
+    let txn = Txn::new().discard::<Outage>(id);
+    reach.remote.catalog().commit(txn).await?;
+    let key = report_key(id);
+    let late = late_node(reach, |session| session.observed.contains_key(&key)).await?;
+    late.map_or(Ok(()), |node| {
+        Err(Trouble(format!(
+            "The node {node} did not restore the power."
+        )))
+    })
+}
+
+/// A live node that is still late when the time is up.
+async fn late_node(
+    reach: &Reach,
+    is_late: impl Fn(&Session) -> bool,
+) -> Result<Option<NodeId>, Trouble> {
+    let began = Instant::now();
+    loop {
+        let sessions = reach.remote.sessions().await?.sessions;
+        let late = sessions.into_iter().find(|s| s.alive && is_late(s));
+        if late.is_none() || began.elapsed() > CONFIRM_TIMEOUT {
+            return Ok(late.map(|session| session.node));
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+}

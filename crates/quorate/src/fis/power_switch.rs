@@ -1,0 +1,135 @@
+//! A node's part in an outage: it freezes one group's engines, and kills them when the power returns.
+//!
+//! A frozen engine is silent like a host without power, and its agent cannot restart it. The kill loses its memory, as the
+//! power would have. Agents and Sentinels know nothing of this, and do what they do after any crash.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use tokio_util::sync::CancellationToken;
+
+use quorate_base::ZoneName;
+use quorate_control::{CatalogError, Lease, View};
+
+use crate::agents::AgentParts;
+use crate::fis::outage::{Outage, report_key};
+use crate::processes::{family, signal_family};
+
+/// Time between two looks for engines that were started during an outage.
+const FREEZE_EVERY: Duration = Duration::from_millis(500);
+/// An outage that no gateway ends is over so long after its duration.
+const OVERDUE_AFTER: Duration = Duration::from_secs(30);
+
+/// The outages of one node.
+struct PowerSwitch {
+    /// The folder of the node's cache members.
+    caches: PathBuf,
+    lease: Lease,
+    /// When each ordered outage was first seen.
+    seen: BTreeMap<String, Instant>,
+    /// The resource id of each outage that is in force.
+    held: BTreeMap<String, String>,
+}
+
+/// Carries out the outages of this zone until `stop`. A frozen engine could not stop in order, so all end then.
+pub(crate) fn follow_outages(
+    parts: &AgentParts<'_>,
+    stop: CancellationToken,
+) -> impl Future<Output = ()> + use<> {
+    let switch = PowerSwitch {
+        caches: parts.folder.join("caches"),
+        lease: parts.lease.clone(),
+        seen: BTreeMap::new(),
+        held: BTreeMap::new(),
+    };
+    let (view, zone) = (parts.catalog.view().clone(), parts.own.info.id.zone());
+    follow(switch, view, zone, stop)
+}
+
+async fn follow(mut switch: PowerSwitch, view: View, zone: ZoneName, stop: CancellationToken) {
+    let mut bell = view.subscribe();
+    loop {
+        bell.mark_unchanged();
+        match switch.ordered(&view, &zone) {
+            Ok(ordered) => switch.hold(ordered).await,
+            Err(error) => tracing::warn!(%error, "the outages of experiments cannot be read"),
+        }
+        tokio::select! {
+            _ = bell.changed() => {}
+            () = tokio::time::sleep(FREEZE_EVERY), if !switch.held.is_empty() => {}
+            () = stop.cancelled() => return switch.hold(BTreeMap::new()).await,
+        }
+    }
+}
+
+impl PowerSwitch {
+    fn ordered(
+        &mut self,
+        view: &View,
+        zone: &ZoneName,
+    ) -> Result<BTreeMap<String, String>, CatalogError> {
+        let mut outages = view.list::<Outage>()?;
+        outages.retain(|outage| outage.record.zone == *zone);
+        self.seen
+            .retain(|id, _| outages.iter().any(|o| o.id == *id));
+        outages.retain(|outage| {
+            let since = self.seen.entry(outage.id.clone());
+            let duration = Duration::from_millis(outage.record.duration_ms);
+            since.or_insert_with(Instant::now).elapsed() < duration + OVERDUE_AFTER
+        });
+        let ordered = outages.into_iter().map(|o| (o.id, o.record.resource_id));
+        Ok(ordered.collect())
+    }
+
+    async fn hold(&mut self, ordered: BTreeMap<String, String>) {
+        for resource in ordered.values() {
+            self.signal(resource, Signal::SIGSTOP).await;
+        }
+        for (id, resource) in &self.held {
+            if !ordered.values().any(|other| other == resource) {
+                self.signal(resource, Signal::SIGKILL).await;
+            }
+            if !ordered.contains_key(id) {
+                self.lease.observe(&report_key(id), None);
+            }
+        }
+        if ordered != self.held {
+            tracing::info!(?ordered, "the outages of experiments have changed");
+            for id in ordered.keys() {
+                self.lease.observe(&report_key(id), Some(Vec::new()));
+            }
+            self.lease.renew_now();
+            self.held = ordered;
+        }
+    }
+
+    async fn signal(&self, resource_id: &str, signal: Signal) {
+        let members = self.caches.join(format!("{resource_id}-"));
+        let sent = tokio::task::spawn_blocking(move || {
+            for engine in engines_in(&members) {
+                signal_family(engine, signal);
+            }
+        });
+        if let Err(error) = sent.await {
+            tracing::warn!(%error, %signal, "the engines of an outage were not signalled");
+        }
+    }
+}
+
+/// The processes below this node's guards whose working folder begins so. The guards run on: they enforce the lease.
+fn engines_in(members: &Path) -> Vec<i32> {
+    let begins = members.as_os_str().as_encoded_bytes();
+    let is_guard = |pid: &i32| {
+        // A process may end while the list is read.
+        let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        let args: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();
+        let names_it = |pair: &[&[u8]]| pair[0] == b"--workdir" && pair[1].starts_with(begins);
+        args.get(1).is_some_and(|arg| *arg == b"guard") && args.windows(2).any(names_it)
+    };
+    let own = family(nix::unistd::getpid().as_raw());
+    let guards: Vec<i32> = own.into_iter().filter(is_guard).collect();
+    let below = guards.iter().flat_map(|guard| family(*guard));
+    below.filter(|pid| !guards.contains(pid)).collect()
+}

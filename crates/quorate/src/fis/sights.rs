@@ -1,0 +1,136 @@
+//! What experiments and alarms see of a region: the figures of `quorate status`.
+
+use quorate_dynamodb::survey::{Surveyor, TableSurvey};
+use quorate_fis::{Kind, Metric, Sight, Trouble};
+
+use crate::fis::outage::Outage;
+use crate::fis::world::Reach;
+use crate::metrics::Resource;
+use crate::status::{RegionStatus, ResourceStatus, region_status};
+
+/// A member in one of these states has not got over a fault.
+const UNSETTLED: [&str; 3] = ["rebooting", "failing-over", "starting"];
+/// The age of the oldest waiting write, below which a region has caught up.
+const CAUGHT_UP_MS: u64 = 1_000;
+
+/// A DB instance, a cluster or a replication group. An instance of a cluster is seen as its cluster.
+pub(super) async fn of_engines(
+    own: &Reach,
+    kind: Kind,
+    id: &str,
+) -> Result<Option<Sight>, Trouble> {
+    let catalog = own.remote.catalog();
+    let all = Resource::all(&status(own).await?, catalog.view())?;
+    let found = all.into_iter().find(|resource| match kind {
+        Kind::DbInstance => resource.kind != "cache" && resource.members.iter().any(|m| m.id == id),
+        Kind::DbCluster => resource.kind == "db-cluster" && resource.id == id,
+        Kind::ReplicationGroup | Kind::GlobalTable => resource.kind == "cache" && resource.id == id,
+    });
+    let Some(mut resource) = found else {
+        return Ok(None);
+    };
+    // An agent reports a frozen engine only once its question has timed out.
+    for outage in catalog.view().list::<Outage>()? {
+        if resource.kind == "cache" && outage.record.group == id {
+            let zone = Some(outage.record.zone);
+            for member in resource.members.iter_mut().filter(|m| m.zone == zone) {
+                member.engine = None;
+            }
+        }
+    }
+    let place = |member: &ResourceStatus| match &member.zone {
+        Some(zone) if member.id == resource.id => zone.to_string(),
+        Some(zone) => format!("{zone} ({})", member.id),
+        None => member.id.clone(),
+    };
+    let mut states = resource.members.iter().map(|m| &m.status);
+    let is_unsettled = |status: &String| UNSETTLED.contains(&status.as_str());
+    Ok(Some(Sight {
+        writer: Vec::from_iter(resource.writers().map(place)).join(" and "),
+        takes_writes: resource.takes_writes(),
+        is_settled: !is_unsettled(&resource.status) && !states.any(is_unsettled),
+        copies: resource.copies(),
+        copies_ready: resource.copies_ready(),
+        waiting_writes: None,
+    }))
+}
+
+/// A global table. Each way from a served region to another one counts as a copy.
+pub(super) async fn of_table(
+    own: &Reach,
+    served: &[Reach],
+    name: &str,
+) -> Result<Option<Sight>, Trouble> {
+    let Some(first) = table(own, name).await? else {
+        return Ok(None);
+    };
+    let mut tables = Vec::new();
+    for reach in served {
+        if first.replication.contains_key(&reach.name) {
+            tables.extend(table(reach, name).await?);
+        }
+    }
+    tables.push(first);
+    let backlogs: Vec<_> = tables.iter().flat_map(|t| t.replication.values()).collect();
+    // Under load some writes always wait. A way has caught up when none of them is old.
+    let has_caught_up = backlogs.iter().filter(|backlog| {
+        let flows = backlog.trouble.is_none() && backlog.oldest_ms < CAUGHT_UP_MS;
+        !backlog.is_copying && (backlog.pending == 0 || flows)
+    });
+    let mut partitions = tables.iter().flat_map(|table| &table.partitions);
+    Ok(Some(Sight {
+        writer: String::new(),
+        takes_writes: None,
+        is_settled: partitions.all(|partition| partition.leader.is_some()),
+        copies: backlogs.len(),
+        copies_ready: has_caught_up.count(),
+        waiting_writes: Some(backlogs.iter().map(|backlog| backlog.pending).sum()),
+    }))
+}
+
+async fn tables(reach: &Reach) -> Result<Vec<TableSurvey>, Trouble> {
+    let surveyor = Surveyor::new(reach.remote.catalog(), reach.caller.clone());
+    Ok(surveyor.survey().await?)
+}
+
+async fn table(reach: &Reach, name: &str) -> Result<Option<TableSurvey>, Trouble> {
+    Ok(tables(reach).await?.into_iter().find(|t| t.name == name))
+}
+
+async fn status(own: &Reach) -> Result<RegionStatus, Trouble> {
+    let status = region_status(&own.name, &own.remote, None).await;
+    status.map_err(|error| Trouble(format!("The region cannot be seen: {error}.")))
+}
+
+pub(super) async fn measure(own: &Reach, metrics: &[Metric]) -> Result<Vec<Option<f64>>, Trouble> {
+    use Metric::{PendingReplicationCount, ReplicationLatency};
+    let mut status = status(own).await?;
+    let is_of_table =
+        |m: &Metric| matches!(m, ReplicationLatency(..) | PendingReplicationCount(..));
+    if metrics.iter().any(is_of_table) {
+        status.tables = tables(own).await?;
+    }
+    Ok(metrics.iter().map(|m| value(&status, m)).collect())
+}
+
+fn value(status: &RegionStatus, metric: &Metric) -> Option<f64> {
+    let member = |id: &str| {
+        let mut members = status.resources.iter();
+        members.find(|m| m.id == id && m.kind != "cache-node" && m.role != "standby")
+    };
+    let backlog = |name: &str, to| {
+        let table = status.tables.iter().find(|table| table.name == name)?;
+        table.replication.get(to)
+    };
+    Some(match metric {
+        Metric::ReplicaLag(id) => member(id)?.lag_ms? as f64 / 1_000.0,
+        Metric::AuroraReplicaLag(id) => member(id)?.lag_ms? as f64,
+        Metric::FreeStorageSpace(id) => member(id)?.free_storage_bytes? as f64,
+        // A write that still waits has been under way for at least so long.
+        Metric::ReplicationLatency(table, to) => {
+            let backlog = backlog(table, to)?;
+            backlog.latency_ms.max(backlog.oldest_ms) as f64
+        }
+        Metric::PendingReplicationCount(table, to) => backlog(table, to)?.pending as f64,
+    })
+}

@@ -1,0 +1,94 @@
+//! A gateway's regions as the world of experiments.
+
+use std::sync::Arc;
+
+use quorate_base::{Boxed, RegionName};
+use quorate_control::Remote;
+use quorate_fis::{
+    AlarmService, Fault, FisRegion, FisService, Hold, Kind, Metric, Sight, Trouble, World,
+};
+use quorate_region::transport::Caller;
+use quorate_wire::service::Service;
+
+use crate::fis::{cuts, outage, sights};
+use crate::gateway::GatewayRegion;
+
+/// The way to one region.
+#[derive(Clone)]
+pub(super) struct Reach {
+    pub(super) name: RegionName,
+    pub(super) remote: Arc<Remote>,
+    pub(super) caller: Arc<Caller>,
+}
+
+struct RegionWorld {
+    own: Reach,
+    /// All regions that the gateway serves, the own one too.
+    served: Vec<Reach>,
+}
+
+/// FIS and CloudWatch's alarms, above the other services of a gateway.
+pub(crate) fn fis_services(
+    regions: &[GatewayRegion],
+    apis: &[Arc<dyn Service>],
+) -> [Arc<dyn Service>; 2] {
+    let reach = |region: &GatewayRegion| Reach {
+        name: region.name().clone(),
+        remote: region.remote.clone(),
+        caller: region.caller.clone(),
+    };
+    let of_region = |region: &GatewayRegion| {
+        Arc::new(FisRegion {
+            name: region.name().clone(),
+            zones: region.identity.map.zones(),
+            catalog: region.remote.catalog(),
+            apis: apis.to_vec(),
+            world: Arc::new(RegionWorld {
+                own: reach(region),
+                served: regions.iter().map(reach).collect(),
+            }),
+        })
+    };
+    let regions: Vec<Arc<FisRegion>> = regions.iter().map(of_region).collect();
+    [
+        Arc::new(FisService::start(regions.clone())),
+        Arc::new(AlarmService::start(regions)),
+    ]
+}
+
+impl World for RegionWorld {
+    fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>> {
+        match &hold.fault {
+            Fault::Power { group, zone } => Box::pin(async move {
+                outage::begin(&self.own, hold, group, zone).await?;
+                Ok(String::new())
+            }),
+            Fault::Isolation(others) => {
+                Box::pin(cuts::isolate(&self.own, others, &self.served, &hold.id))
+            }
+        }
+    }
+
+    fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>> {
+        match &hold.fault {
+            Fault::Power { .. } => Box::pin(outage::end(&self.own, &hold.id)),
+            Fault::Isolation(others) => {
+                Box::pin(cuts::rejoin(&self.own, others, &self.served, &hold.id))
+            }
+        }
+    }
+
+    fn look<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>> {
+        match kind {
+            Kind::GlobalTable => Box::pin(sights::of_table(&self.own, &self.served, id)),
+            _ => Box::pin(sights::of_engines(&self.own, kind, id)),
+        }
+    }
+
+    fn measure<'a>(
+        &'a self,
+        metrics: &'a [Metric],
+    ) -> Boxed<'a, Result<Vec<Option<f64>>, Trouble>> {
+        Box::pin(sights::measure(&self.own, metrics))
+    }
+}

@@ -1,0 +1,189 @@
+//! The operations on experiments.
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+
+use crate::api::request::{Request, date, require_same, with};
+use crate::api::templates;
+use crate::experiment::{Experiment, Progress, Pulse, Resolved, Status};
+use crate::refusal::{Refusal, require};
+use crate::run::run;
+use crate::tags::check_tags;
+
+/// AWS's quota.
+const ACTIVE_MAX: usize = 5;
+/// The oldest experiments that have ended make room for later ones.
+const KEPT_MAX: usize = 200;
+
+pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
+    let (id, request_digest) = request.identity("EXP")?;
+    let catalog = &request.region.catalog;
+    let mut all = catalog.list::<Experiment>().await?;
+    if let Some(first) = all.iter().find(|stored| stored.id == id) {
+        require_same(&first.record.request_digest, &request_digest)?;
+        return Ok(shape(request, &id, &first.record));
+    }
+    let experiment = asked(request, request_digest).await?;
+    all.sort_by_key(|stored| stored.record.created_at);
+    let (ended, active): (Vec<_>, Vec<_>) = all
+        .iter()
+        .partition(|stored| stored.record.progress.status.has_ended());
+    if active.len() >= ACTIVE_MAX {
+        return Err(Refusal::Quota(format!(
+            "A region runs at most {ACTIVE_MAX} experiments at once. Stop one, or wait for its end."
+        )));
+    }
+    let mut txn = Txn::new()
+        .insert(&id, &experiment)
+        .insert(&id, &Pulse { beats: 0 });
+    for old in ended.iter().take((all.len() + 1).saturating_sub(KEPT_MAX)) {
+        txn = txn.discard::<Experiment>(&old.id);
+    }
+    catalog.commit(txn).await?;
+    tokio::spawn(run(request.region.clone(), id.clone()));
+    Ok(shape(request, &id, &experiment))
+}
+
+async fn asked(request: &Request<'_>, request_digest: String) -> Result<Experiment, Refusal> {
+    let template_id: String = request.field("experimentTemplateId")?;
+    let tags = request.field("tags")?;
+    check_tags(&tags)?;
+    let mode = &request.body["experimentOptions"]["actionsMode"];
+    require(
+        mode.is_null() || mode == "run-all" || mode == "skip-all",
+        || format!("The actionsMode must be run-all or skip-all, not {mode}."),
+    )?;
+    let plan = templates::find(request, &template_id).await?.record.plan;
+    let pending = |name: &String| {
+        (
+            name.clone(),
+            Progress::new(Status::Pending, "Initial state"),
+        )
+    };
+    let now = UnixMillis::now();
+    Ok(Experiment {
+        template_id,
+        account: request.account.clone(),
+        actions: plan.actions.keys().map(pending).collect(),
+        plan,
+        tags,
+        is_preview: mode == "skip-all",
+        progress: Progress {
+            started_at: Some(now),
+            ..Progress::new(Status::Initiating, "Experiment is initiating.")
+        },
+        resolved: Default::default(),
+        created_at: now,
+        request_digest,
+    })
+}
+
+pub(super) async fn find(request: &Request<'_>, id: &str) -> Result<Stored<Experiment>, Refusal> {
+    request.find("experiment", id).await
+}
+
+pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
+    let stored = find(request, &request.name).await?;
+    Ok(shape(request, &stored.id, &stored.record))
+}
+
+/// The newest come first.
+pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
+    let mut all = request.region.catalog.list::<Experiment>().await?;
+    if let Some(template) = request.query("experimentTemplateId").first() {
+        all.retain(|stored| stored.record.template_id == *template);
+    }
+    let item = |Stored { id, record, .. }: &Stored<Experiment>| {
+        let key = format!("{:016x}{id}", u64::MAX - record.created_at.0);
+        (key, summary(request, id, record))
+    };
+    request.page("experiments", all.iter().map(item).collect())
+}
+
+/// An experiment that has ended stays as it is: tests stop theirs when they clean up.
+pub(super) async fn stop(request: &Request<'_>) -> Result<Value, Refusal> {
+    let stored = find(request, &request.name).await?;
+    let mut experiment = stored.record.clone();
+    if !experiment.progress.status.has_ended() {
+        let progress = &mut experiment.progress;
+        progress.go(Status::Stopping, "Stopping Experiment.", UnixMillis::now());
+        let txn = Txn::new().replace(&stored, &experiment);
+        request.region.catalog.commit(txn).await?;
+    }
+    Ok(shape(request, &stored.id, &experiment))
+}
+
+pub(super) async fn resolved_targets(request: &Request<'_>) -> Result<Value, Refusal> {
+    let experiment = find(request, &request.name).await?.record;
+    let asked = request.query("targetName");
+    let mut items = Vec::new();
+    for (name, resources) in &experiment.resolved {
+        if asked.is_empty() || asked.contains(&name.as_str()) {
+            items.extend(resources.iter().map(|resource| {
+                let item = json!({
+                    "resourceType": experiment.plan.targets[name].resource_type,
+                    "targetName": name,
+                    "targetInformation": information(&experiment, resource),
+                });
+                (format!("{name} {}", resource.arn), item)
+            }));
+        }
+    }
+    request.page("resolvedTargets", items)
+}
+
+/// The ARN as at AWS, and for programs the figures of the last action on the resource. AWS's shape has only texts.
+fn information(experiment: &Experiment, resource: &Resolved) -> Value {
+    let found = experiment.actions.values();
+    let found = found.filter_map(|a| Some((a.ended_at, a.findings.get(&resource.arn)?)));
+    let figures = found.max_by_key(|(at, _)| *at).map(|(_, finding)| {
+        json!({
+            "verdict": if finding.has_passed { "passed" } else { "failed" },
+            "failedOver": finding.has_failed_over.to_string(),
+            "withoutWritesMilliseconds": finding.without_writes_ms.map(|ms| ms.to_string()),
+            "recoveryMilliseconds": finding.recovery_ms.map(|ms| ms.to_string()),
+        })
+    });
+    with(json!({ "arn": resource.arn }), json!(figures))
+}
+
+fn state(progress: &Progress) -> Value {
+    json!({ "status": progress.status, "reason": progress.reason })
+}
+
+fn times(progress: &Progress) -> Value {
+    json!({
+        "startTime": progress.started_at.map(date),
+        "endTime": progress.ended_at.map(date),
+    })
+}
+
+fn summary(request: &Request<'_>, id: &str, experiment: &Experiment) -> Value {
+    let mut options = json!(experiment.plan.experiment_options);
+    options["actionsMode"] = json!(if experiment.is_preview {
+        "skip-all"
+    } else {
+        "run-all"
+    });
+    json!({
+        "id": id,
+        "arn": request.arn("experiment", id),
+        "experimentTemplateId": experiment.template_id,
+        "state": state(&experiment.progress),
+        "creationTime": date(experiment.created_at),
+        "tags": experiment.tags,
+        "experimentOptions": options,
+    })
+}
+
+fn shape(request: &Request<'_>, id: &str, experiment: &Experiment) -> Value {
+    let mut whole = with(json!(experiment.plan), summary(request, id, experiment));
+    for (name, progress) in &experiment.actions {
+        let action = &mut whole["actions"][name];
+        *action = with(action.take(), times(progress));
+        action["state"] = state(progress);
+    }
+    json!({ "experiment": with(whole, times(&experiment.progress)) })
+}

@@ -1,0 +1,10 @@
+//! The API of FIS: REST with JSON. Handlers validate and write records; `run` does the work.
+
+mod experiments;
+mod offers;
+mod request;
+mod service;
+mod tagging;
+mod templates;
+
+pub use service::FisService;

@@ -1,0 +1,76 @@
+//! The operations on the tags of templates and experiments.
+
+use serde_json::{Value, json};
+
+use quorate_control::{Stored, Txn};
+
+use crate::api::request::Request;
+use crate::api::{experiments, templates};
+use crate::experiment::Experiment;
+use crate::refusal::Refusal;
+use crate::tags::{Tags, check_tags};
+use crate::template::Template;
+
+/// What an ARN names.
+enum Tagged {
+    Template(Box<Stored<Template>>),
+    Experiment(Box<Stored<Experiment>>),
+}
+
+impl Tagged {
+    async fn find(request: &Request<'_>) -> Result<Tagged, Refusal> {
+        let arn = &request.name;
+        if let Some(id) = arn.strip_prefix(&request.arn("experiment-template", "")) {
+            return Ok(Tagged::Template(templates::find(request, id).await?.into()));
+        }
+        if let Some(id) = arn.strip_prefix(&request.arn("experiment", "")) {
+            let stored = experiments::find(request, id).await?;
+            return Ok(Tagged::Experiment(stored.into()));
+        }
+        Err(Refusal::Invalid(format!(
+            "{arn} is not the ARN of an experiment or a template in {}.",
+            request.region.name
+        )))
+    }
+
+    fn tags(&self) -> Tags {
+        match self {
+            Tagged::Template(stored) => stored.record.tags.clone(),
+            Tagged::Experiment(stored) => stored.record.tags.clone(),
+        }
+    }
+
+    async fn write(&self, request: &Request<'_>, tags: Tags) -> Result<Value, Refusal> {
+        check_tags(&tags)?;
+        let txn = match self {
+            Tagged::Template(stored) => {
+                let record = stored.record.clone();
+                Txn::new().replace(stored, &Template { tags, ..record })
+            }
+            Tagged::Experiment(stored) => {
+                let record = stored.record.clone();
+                Txn::new().replace(stored, &Experiment { tags, ..record })
+            }
+        };
+        request.region.catalog.commit(txn).await?;
+        Ok(json!({}))
+    }
+}
+
+pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
+    Ok(json!({ "tags": Tagged::find(request).await?.tags() }))
+}
+
+pub(super) async fn tag(request: &Request<'_>) -> Result<Value, Refusal> {
+    let tagged = Tagged::find(request).await?;
+    let mut tags = tagged.tags();
+    tags.extend(request.field::<Tags>("tags")?);
+    tagged.write(request, tags).await
+}
+
+pub(super) async fn untag(request: &Request<'_>) -> Result<Value, Refusal> {
+    let tagged = Tagged::find(request).await?;
+    let (mut tags, keys) = (tagged.tags(), request.query("tagKeys"));
+    tags.retain(|key, _| !keys.contains(&key.as_str()));
+    tagged.write(request, tags).await
+}

@@ -1,0 +1,101 @@
+//! The operations on experiment templates.
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+
+use crate::api::request::{Request, date, parse, require_same, with};
+use crate::refusal::Refusal;
+use crate::tags::check_tags;
+use crate::template::{Plan, Template};
+
+/// AWS's quota.
+const TEMPLATES_MAX: usize = 500;
+
+pub(super) async fn create(request: &Request<'_>) -> Result<Value, Refusal> {
+    let (id, request_digest) = request.identity("EXT")?;
+    let now = UnixMillis::now();
+    let template = Template {
+        plan: parse(request.body.clone())?,
+        tags: request.field("tags")?,
+        created_at: now,
+        updated_at: now,
+        request_digest,
+    };
+    template.plan.check()?;
+    check_tags(&template.tags)?;
+    let catalog = &request.region.catalog;
+    let all = catalog.list::<Template>().await?;
+    if let Some(first) = all.iter().find(|stored| stored.id == id) {
+        require_same(&first.record.request_digest, &template.request_digest)?;
+        return Ok(shape(request, &id, &first.record));
+    }
+    if all.len() >= TEMPLATES_MAX {
+        return Err(Refusal::Quota(format!(
+            "A region has at most {TEMPLATES_MAX} experiment templates. Delete one first."
+        )));
+    }
+    catalog.commit(Txn::new().insert(&id, &template)).await?;
+    Ok(shape(request, &id, &template))
+}
+
+pub(super) async fn find(request: &Request<'_>, id: &str) -> Result<Stored<Template>, Refusal> {
+    request.find("experiment template", id).await
+}
+
+pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
+    let stored = find(request, &request.name).await?;
+    Ok(shape(request, &stored.id, &stored.record))
+}
+
+pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
+    let all = request.region.catalog.list::<Template>().await?;
+    let item = |s: &Stored<Template>| (s.id.clone(), summary(request, &s.id, &s.record));
+    request.page("experimentTemplates", all.iter().map(item).collect())
+}
+
+/// Each field that is given replaces the template's.
+pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
+    let stored = find(request, &request.name).await?;
+    let mut plan: Plan = parse(with(json!(stored.record.plan), request.body.clone()))?;
+    // Terraform removes a configuration by sending an empty one.
+    for configuration in [
+        &mut plan.log_configuration,
+        &mut plan.experiment_report_configuration,
+    ] {
+        configuration.take_if(|given| *given == json!({}));
+    }
+    plan.check()?;
+    let template = Template {
+        plan,
+        updated_at: UnixMillis::now(),
+        ..stored.record.clone()
+    };
+    let txn = Txn::new().replace(&stored, &template);
+    request.region.catalog.commit(txn).await?;
+    Ok(shape(request, &stored.id, &template))
+}
+
+pub(super) async fn delete(request: &Request<'_>) -> Result<Value, Refusal> {
+    let stored = find(request, &request.name).await?;
+    let txn = Txn::new().remove(&stored);
+    request.region.catalog.commit(txn).await?;
+    Ok(shape(request, &stored.id, &stored.record))
+}
+
+fn summary(request: &Request<'_>, id: &str, template: &Template) -> Value {
+    json!({
+        "id": id,
+        "arn": request.arn("experiment-template", id),
+        "description": template.plan.description,
+        "creationTime": date(template.created_at),
+        "lastUpdateTime": date(template.updated_at),
+        "tags": template.tags,
+    })
+}
+
+fn shape(request: &Request<'_>, id: &str, template: &Template) -> Value {
+    let whole = with(summary(request, id, template), json!(template.plan));
+    json!({ "experimentTemplate": whole })
+}

@@ -1,0 +1,186 @@
+//! The actions and resource types that are offered, as AWS's "FIS actions reference" names them.
+
+use crate::world::Kind;
+
+/// What an action does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deed {
+    AssertAlarms,
+    PauseReplication,
+    InterruptPower,
+    Wait,
+    Failover,
+    Reboot,
+}
+
+/// A parameter of an action or of a resource type.
+pub(crate) struct Parameter {
+    pub(crate) name: &'static str,
+    pub(crate) is_required: bool,
+    pub(crate) description: &'static str,
+}
+
+pub(crate) struct Offer {
+    pub(crate) id: &'static str,
+    pub(crate) deed: Deed,
+    pub(crate) description: &'static str,
+    /// The key of its target, and that target's resource type.
+    pub(crate) target: Option<(&'static str, &'static str)>,
+    pub(crate) parameters: &'static [Parameter],
+}
+
+pub(crate) struct ResourceType {
+    pub(crate) name: &'static str,
+    pub(crate) kind: Kind,
+    pub(crate) description: &'static str,
+    /// The parameter that names zones, where it has one.
+    pub(crate) parameters: &'static [Parameter],
+}
+
+const DURATION: Parameter = Parameter {
+    name: "duration",
+    is_required: true,
+    description: "How long the action lasts, in ISO 8601: from PT1S to PT12H.",
+};
+
+/// In the order of their ids.
+pub(crate) static ACTIONS: [Offer; 7] = [
+    Offer {
+        id: "aws:cloudwatch:assert-alarm-state",
+        deed: Deed::AssertAlarms,
+        description: "Fails unless each alarm is in one of the states.",
+        target: None,
+        parameters: &[
+            Parameter {
+                name: "alarmArns",
+                is_required: true,
+                description: "The ARNs of the alarms, separated by commas.",
+            },
+            Parameter {
+                name: "alarmStates",
+                is_required: true,
+                description: "OK, ALARM or INSUFFICIENT_DATA, separated by commas.",
+            },
+        ],
+    },
+    Offer {
+        id: "aws:dynamodb:global-table-pause-replication",
+        deed: Deed::PauseReplication,
+        description: "Cuts the links between this region and the table's other regions.",
+        target: Some(("Tables", "aws:dynamodb:global-table")),
+        parameters: &[DURATION],
+    },
+    Offer {
+        id: "aws:elasticache:interrupt-cluster-az-power",
+        deed: Deed::InterruptPower,
+        description: "The older name of aws:elasticache:replicationgroup-interrupt-az-power.",
+        target: Some((
+            "ReplicationGroups",
+            "aws:elasticache:redis-replicationgroup",
+        )),
+        parameters: &[DURATION],
+    },
+    Offer {
+        id: "aws:elasticache:replicationgroup-interrupt-az-power",
+        deed: Deed::InterruptPower,
+        description: "Takes the power from the group's cache nodes in one zone.",
+        target: Some(("ReplicationGroups", "aws:elasticache:replicationgroup")),
+        parameters: &[DURATION],
+    },
+    Offer {
+        id: "aws:fis:wait",
+        deed: Deed::Wait,
+        description: "Waits. Stop conditions are watched meanwhile.",
+        target: None,
+        parameters: &[DURATION],
+    },
+    Offer {
+        id: "aws:rds:failover-db-cluster",
+        deed: Deed::Failover,
+        description: "Fails a DB cluster over to one of its readers.",
+        target: Some(("Clusters", "aws:rds:cluster")),
+        parameters: &[],
+    },
+    Offer {
+        id: "aws:rds:reboot-db-instances",
+        deed: Deed::Reboot,
+        description: "Reboots DB instances.",
+        target: Some(("DBInstances", "aws:rds:db")),
+        parameters: &[Parameter {
+            name: "forceFailover",
+            is_required: false,
+            description: "With true, a Multi-AZ instance fails over to its standby.",
+        }],
+    },
+];
+
+const GROUP_ZONE: Parameter = Parameter {
+    name: "availabilityZoneIdentifier",
+    is_required: true,
+    description: "The zone whose cache nodes are the target.",
+};
+
+/// In the order of their names.
+pub(crate) static RESOURCE_TYPES: [ResourceType; 5] = [
+    ResourceType {
+        name: "aws:dynamodb:global-table",
+        kind: Kind::GlobalTable,
+        description: "A global table of DynamoDB.",
+        parameters: &[],
+    },
+    ResourceType {
+        name: "aws:elasticache:redis-replicationgroup",
+        kind: Kind::ReplicationGroup,
+        description: "The older name of aws:elasticache:replicationgroup.",
+        parameters: &[GROUP_ZONE],
+    },
+    ResourceType {
+        name: "aws:elasticache:replicationgroup",
+        kind: Kind::ReplicationGroup,
+        description: "A Redis or Valkey replication group.",
+        parameters: &[GROUP_ZONE],
+    },
+    ResourceType {
+        name: "aws:rds:cluster",
+        kind: Kind::DbCluster,
+        description: "An Aurora cluster or a Multi-AZ DB cluster.",
+        parameters: &[Parameter {
+            name: "writerAvailabilityZoneIdentifiers",
+            is_required: false,
+            description: "The zones that the writer may be in, separated by commas, or all.",
+        }],
+    },
+    ResourceType {
+        name: "aws:rds:db",
+        kind: Kind::DbInstance,
+        description: "A DB instance.",
+        parameters: &[Parameter {
+            name: "availabilityZoneIdentifiers",
+            is_required: false,
+            description: "The zones that the instance may be in, separated by commas, or all.",
+        }],
+    },
+];
+
+pub(crate) fn offer(id: &str) -> Option<&'static Offer> {
+    ACTIONS.iter().find(|offer| offer.id == id)
+}
+
+pub(crate) fn resource_type(name: &str) -> Option<&'static ResourceType> {
+    RESOURCE_TYPES.iter().find(|known| known.name == name)
+}
+
+/// Whether a resource type or an action is one of AWS's services that Quorate does not have, such as EC2.
+pub(crate) fn is_foreign(name: &str) -> bool {
+    let service = name.strip_prefix("aws:").and_then(|n| n.split_once(':'));
+    service.is_some_and(|(service, _)| !["rds", "elasticache", "dynamodb"].contains(&service))
+}
+
+/// The names, for a refusal that says what would do.
+pub(crate) fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    let names: Vec<&str> = names.into_iter().collect();
+    if names.is_empty() {
+        return String::from("none");
+    }
+    names.join(", ")
+}

@@ -1,0 +1,164 @@
+//! An experiment's record: its plan, what its targets resolved to, and how far each action is.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{AccountId, RegionName, UnixMillis, ZoneName};
+use quorate_control::Record;
+
+use crate::catalogue::{self, Deed};
+use crate::tags::Tags;
+use crate::template::Plan;
+use crate::verdict::Finding;
+use crate::world::{Fault, Hold, Kind};
+
+/// An experiment. Id in the catalog: its own, as in `EXP1a2b3c4d5e6f7a8b`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Experiment {
+    pub(crate) template_id: String,
+    pub(crate) account: AccountId,
+    pub(crate) plan: Plan,
+    pub(crate) tags: Tags,
+    /// Whether it only resolves its targets: `actionsMode` is `skip-all`.
+    pub(crate) is_preview: bool,
+    pub(crate) progress: Progress,
+    pub(crate) actions: BTreeMap<String, Progress>,
+    /// By the target's name. Written before any fault begins.
+    pub(crate) resolved: BTreeMap<String, Vec<Resolved>>,
+    pub(crate) created_at: UnixMillis,
+    /// Tells a repeated request from another one with the same client token.
+    pub(crate) request_digest: String,
+}
+
+impl Record for Experiment {
+    const TABLE: &'static str = "fis/experiment";
+    const VERSION: u32 = 1;
+}
+
+/// There while an experiment may hold faults; its gateway rewrites it to show that it lives. Id: the experiment's.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Pulse {
+    pub(crate) beats: u64,
+}
+
+impl Record for Pulse {
+    const TABLE: &'static str = "fis/pulse";
+    const VERSION: u32 = 1;
+}
+
+/// AWS's words for experiments and for actions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Status {
+    Pending,
+    Initiating,
+    Running,
+    Stopping,
+    Completed,
+    Stopped,
+    Failed,
+    Cancelled,
+    Skipped,
+}
+
+impl Status {
+    pub(crate) fn has_ended(self) -> bool {
+        !matches!(
+            self,
+            Status::Pending | Status::Initiating | Status::Running | Status::Stopping
+        )
+    }
+}
+
+/// How far an experiment or an action is.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    pub(crate) status: Status,
+    pub(crate) reason: String,
+    pub(crate) started_at: Option<UnixMillis>,
+    pub(crate) ended_at: Option<UnixMillis>,
+    /// Of an action: what was seen of each resource, by its ARN.
+    pub(crate) findings: BTreeMap<String, Finding>,
+}
+
+impl Progress {
+    pub(crate) fn new(status: Status, reason: &str) -> Progress {
+        Progress {
+            status,
+            reason: reason.to_owned(),
+            started_at: None,
+            ended_at: None,
+            findings: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn go(&mut self, status: Status, reason: &str, now: UnixMillis) {
+        self.status = status;
+        reason.clone_into(&mut self.reason);
+        if status == Status::Running {
+            self.started_at.get_or_insert(now);
+        }
+        if status.has_ended() {
+            self.ended_at = Some(now);
+        }
+    }
+}
+
+/// A resource that a target resolved to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Resolved {
+    pub(crate) kind: Kind,
+    pub(crate) id: String,
+    pub(crate) arn: String,
+    /// Of a replication group: the zone that loses power.
+    pub(crate) zone: Option<ZoneName>,
+    /// Of a global table: its other regions.
+    pub(crate) regions: Vec<RegionName>,
+}
+
+impl Experiment {
+    /// The resources that an action hits.
+    pub(crate) fn resources_of(&self, action: &str) -> Vec<&Resolved> {
+        let targets = self.plan.actions[action].targets.values();
+        let resolved = targets.filter_map(|target| self.resolved.get(target));
+        resolved.flatten().collect()
+    }
+
+    /// The lasting fault that an action puts on a resource. It follows from the record alone, so any gateway can undo it.
+    pub(crate) fn hold(&self, id: &str, name: &str, resource: &Resolved) -> Option<Hold> {
+        let action = &self.plan.actions[name];
+        let fault = match catalogue::offer(&action.action_id)?.deed {
+            Deed::InterruptPower => Fault::Power {
+                group: resource.id.clone(),
+                zone: resource.zone.clone()?,
+            },
+            Deed::PauseReplication => Fault::Isolation(resource.regions.clone()),
+            Deed::AssertAlarms | Deed::Wait | Deed::Failover | Deed::Reboot => return None,
+        };
+        Some(Hold {
+            id: format!("{id}{}", digest(&format!("{name} {}", resource.arn))),
+            fault,
+            duration: action.duration()?,
+        })
+    }
+
+    /// Ends it. Actions that have not ended share its fate.
+    pub(crate) fn end(&mut self, status: Status, reason: &str, now: UnixMillis) {
+        for action in self.actions.values_mut() {
+            if action.status == Status::Pending {
+                let why = "The experiment ended before this action started.";
+                action.go(Status::Cancelled, why, now);
+            } else if !action.status.has_ended() {
+                action.go(status, reason, now);
+            }
+        }
+        self.progress.go(status, reason, now);
+    }
+}
+
+/// Sixteen hexadecimal digits that stand for a text.
+pub(crate) fn digest(text: &str) -> String {
+    use sha2::Digest;
+    hex::encode(&sha2::Sha256::digest(text)[..8])
+}

@@ -1,0 +1,45 @@
+//! One region as experiments and alarms reach it.
+
+use std::sync::Arc;
+
+use quorate_base::{AccountId, RegionName, ZoneName};
+use quorate_control::Catalog;
+use quorate_wire::service::Service;
+
+use crate::refusal::Refusal;
+use crate::world::World;
+
+/// What the services need of one region.
+pub struct FisRegion {
+    /// Its name.
+    pub name: RegionName,
+    /// Its zones, in the order of their letters.
+    pub zones: Vec<ZoneName>,
+    /// Its catalog.
+    pub catalog: Catalog,
+    /// The APIs that find targets and reboot them: RDS, ElastiCache and DynamoDB.
+    pub apis: Vec<Arc<dyn Service>>,
+    /// Its faults and figures.
+    pub world: Arc<dyn World>,
+}
+
+impl FisRegion {
+    /// The region that a call was signed for.
+    pub(crate) fn among<'a>(
+        regions: &'a [Arc<FisRegion>],
+        name: &RegionName,
+    ) -> Result<&'a Arc<FisRegion>, Refusal> {
+        let found = regions.iter().find(|region| region.name == *name);
+        found.ok_or_else(|| {
+            let served: Vec<&str> = regions.iter().map(|r| r.name.as_str()).collect();
+            Refusal::Invalid(format!(
+                "This gateway does not serve the region {name}. It serves {}.",
+                served.join(", ")
+            ))
+        })
+    }
+
+    pub(crate) fn arn(&self, service: &str, account: &AccountId, resource: &str) -> String {
+        format!("arn:aws:{service}:{}:{account}:{resource}", self.name)
+    }
+}

@@ -1,0 +1,236 @@
+//! One action of a running experiment: the fault, the watch over each resource, the undoing.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio_util::sync::CancellationToken;
+
+use quorate_base::UnixMillis;
+
+use crate::alarms::alarm_state;
+use crate::catalogue::{self, Deed};
+use crate::experiment::{Experiment, Progress, Resolved, Status};
+use crate::run::runner::Runner;
+use crate::targets::Apis;
+use crate::template::Action;
+use crate::verdict::{Finding, Watch};
+use crate::world::{Hold, Kind, Sight, Trouble};
+
+/// Time between two looks while a failover is likely or under way, and otherwise.
+const LOOK_OFTEN: Duration = Duration::from_millis(100);
+const LOOK_SELDOM: Duration = Duration::from_millis(500);
+/// A failover is likely for so long after a fault began.
+const EVENTFUL: Duration = Duration::from_secs(15);
+/// Longest wait for a resource to recover; shorter once somebody waits for the experiment to stop.
+const RECOVERY_MAX: Duration = Duration::from_secs(600);
+const RECOVERY_WHEN_HALTED_MAX: Duration = Duration::from_secs(60);
+
+/// One action of one experiment.
+pub(super) struct Performance<'a> {
+    pub(super) runner: &'a Runner<'a>,
+    pub(super) apis: &'a Apis<'a>,
+    pub(super) experiment: &'a Experiment,
+    pub(super) name: &'a str,
+    pub(super) halt: &'a CancellationToken,
+}
+
+/// How an action ended.
+struct Outcome {
+    status: Status,
+    reason: String,
+    findings: BTreeMap<String, Finding>,
+}
+
+impl Outcome {
+    fn new(status: Status, reason: impl Into<String>) -> Outcome {
+        Outcome {
+            status,
+            reason: reason.into(),
+            findings: BTreeMap::new(),
+        }
+    }
+}
+
+/// What became of one resource: a finding, or why its fault did not begin.
+type Hit = Result<Finding, Trouble>;
+
+impl Performance<'_> {
+    /// Performs the action and records its end. After an error, a fault may still be in force.
+    pub(super) async fn run(self) -> Result<Progress, Trouble> {
+        let resources = self.experiment.resources_of(self.name);
+        let has_resources = self.action().targets.is_empty() || !resources.is_empty();
+        let outcome = match catalogue::offer(&self.action().action_id) {
+            _ if self.experiment.is_preview => {
+                Outcome::new(Status::Skipped, "The actionsMode is skip-all.")
+            }
+            Some(offer) if has_resources => {
+                let running = Outcome::new(Status::Running, "Action is running.");
+                self.record(&running).await?;
+                match offer.deed {
+                    Deed::Wait => self.wait().await,
+                    Deed::AssertAlarms => self.assert_alarms(),
+                    deed => self.hit_all(deed, &resources).await?,
+                }
+            }
+            _ => Outcome::new(Status::Skipped, "Its target resolved to no resource."),
+        };
+        self.record(&outcome).await
+    }
+
+    fn action(&self) -> &Action {
+        &self.experiment.plan.actions[self.name]
+    }
+
+    async fn record(&self, outcome: &Outcome) -> Result<Progress, Trouble> {
+        let change = |experiment: &mut Experiment| {
+            if let Some(progress) = experiment.actions.get_mut(self.name) {
+                progress.go(outcome.status, &outcome.reason, UnixMillis::now());
+                progress.findings = outcome.findings.clone();
+            }
+        };
+        Ok(self.runner.change(change).await?.actions[self.name].clone())
+    }
+
+    async fn wait(&self) -> Outcome {
+        let duration = self.action().duration().unwrap_or_default();
+        match tokio::time::timeout(duration, self.halt.cancelled()).await {
+            Ok(()) => Outcome::new(Status::Stopped, "Action was stopped."),
+            Err(_elapsed) => Outcome::new(Status::Completed, "Action was completed."),
+        }
+    }
+
+    fn assert_alarms(&self) -> Outcome {
+        let allowed = self.action().list("alarmStates");
+        for arn in self.action().list("alarmArns") {
+            match alarm_state(self.runner.region, arn).map(|state| state.word()) {
+                Ok(word) if allowed.contains(&word) => {}
+                Ok(word) => {
+                    let why = format!("The alarm {arn} is in the state {word}.");
+                    return Outcome::new(Status::Failed, why);
+                }
+                Err(why) => return Outcome::new(Status::Failed, why.0),
+            }
+        }
+        Outcome::new(Status::Completed, "Action was completed.")
+    }
+
+    async fn hit_all(&self, deed: Deed, resources: &[&Resolved]) -> Result<Outcome, Trouble> {
+        let mut hits = Vec::new();
+        for resource in resources {
+            hits.push(self.hit(deed, resource));
+        }
+        let hits = join_all(hits).await;
+        let mut outcome = Outcome::new(Status::Completed, "");
+        if self.halt.is_cancelled() {
+            outcome.status = Status::Stopped;
+        }
+        let mut said = Vec::new();
+        for (resource, hit) in resources.iter().zip(hits) {
+            let hit = hit?;
+            if !hit.as_ref().is_ok_and(|finding| finding.has_passed) {
+                outcome.status = Status::Failed;
+            }
+            match hit {
+                Ok(finding) => {
+                    said.push(finding.text.clone());
+                    outcome.findings.insert(resource.arn.clone(), finding);
+                }
+                Err(why) => said.push(format!("{} was not hit. {why}", resource.id)),
+            }
+        }
+        outcome.reason = said.join(" ");
+        Ok(outcome)
+    }
+
+    /// The outer error is a fault that could not be undone.
+    async fn hit(&self, deed: Deed, resource: &Resolved) -> Result<Hit, Trouble> {
+        let hold = self.experiment.hold(self.runner.id, self.name, resource);
+        let world = &self.runner.region.world;
+        let (before, note) = match self.begin(deed, resource, hold.as_ref()).await {
+            Ok(begun) => begun,
+            Err(why) => {
+                // It may have begun in part.
+                if let Some(hold) = &hold {
+                    world.undo(hold).await?;
+                }
+                return Ok(Err(why));
+            }
+        };
+        let (mut watch, began) = (Watch::new(before), Instant::now());
+        let mut is_there = true;
+        if let Some(hold) = &hold {
+            while is_there && began.elapsed() < hold.duration && !self.halt.is_cancelled() {
+                is_there = self.look(resource, &mut watch, began).await;
+            }
+            world.undo(hold).await?;
+        }
+        watch.end_fault(millis(began));
+        let ended = Instant::now();
+        while is_there && !watch.is_back() && ended.elapsed() < self.patience() {
+            is_there = self.look(resource, &mut watch, began).await;
+        }
+        let must_fail_over = deed == Deed::Failover || self.action().forces_failover();
+        let mut finding = watch.finding(&resource.id, must_fail_over);
+        let gone = if is_there { "" } else { "It was deleted." };
+        for more in [gone, &note].into_iter().filter(|more| !more.is_empty()) {
+            finding.text = format!("{} {more}", finding.text);
+        }
+        Ok(Ok(finding))
+    }
+
+    /// Looks, and begins the fault. The text says what else the fault hits.
+    async fn begin(
+        &self,
+        deed: Deed,
+        resource: &Resolved,
+        hold: Option<&Hold>,
+    ) -> Result<(Sight, String), Trouble> {
+        let (world, id) = (&self.runner.region.world, resource.id.as_str());
+        let before = world.look(resource.kind, id).await?;
+        let before = before.ok_or_else(|| Trouble(String::from("It does not exist any more.")))?;
+        if let Some(hold) = hold {
+            return Ok((before, world.inject(hold).await?));
+        }
+        if deed == Deed::Failover {
+            let asked = [("DBClusterIdentifier", id)];
+            self.apis.rds("FailoverDBCluster", &asked).await?;
+        } else {
+            let force = self.action().forces_failover().to_string();
+            let asked = [("DBInstanceIdentifier", id), ("ForceFailover", &force)];
+            self.apis.rds("RebootDBInstance", &asked).await?;
+        }
+        Ok((before, String::new()))
+    }
+
+    /// Takes the next look. False when the resource is gone.
+    async fn look(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
+        // A look at a table asks every node of each of its regions.
+        let is_cheap = resource.kind != Kind::GlobalTable;
+        let is_often = is_cheap && (watch.lacks_writer() || began.elapsed() < EVENTFUL);
+        tokio::time::sleep(if is_often { LOOK_OFTEN } else { LOOK_SELDOM }).await;
+        let world = &self.runner.region.world;
+        let sight = match world.look(resource.kind, &resource.id).await {
+            Ok(None) => return false,
+            Ok(sight) => sight,
+            Err(error) => {
+                tracing::debug!(%error, resource.id, "a look failed: the finding says for how long");
+                None
+            }
+        };
+        watch.see(millis(began), sight);
+        true
+    }
+
+    fn patience(&self) -> Duration {
+        if self.halt.is_cancelled() {
+            RECOVERY_WHEN_HALTED_MAX
+        } else {
+            RECOVERY_MAX
+        }
+    }
+}
+
+fn millis(since: Instant) -> u64 {
+    u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,59 @@
+//! Ends the experiments whose gateway is gone, so that no fault outlasts it for long. Every gateway sweeps.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_base::Revision;
+
+use crate::experiment::Pulse;
+use crate::region::FisRegion;
+use crate::run::runner::Runner;
+use crate::world::Trouble;
+
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+/// A gateway beats every second, and is considered gone after so long without a beat.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// The revision of each pulse, and when this gateway first saw it: clocks of two hosts are never compared.
+type Heard = BTreeMap<String, (Revision, Instant)>;
+
+/// Sweeps until the future is dropped.
+pub(crate) async fn sweep(region: Arc<FisRegion>) {
+    let mut heard = Heard::new();
+    loop {
+        tokio::time::sleep(SWEEP_EVERY).await;
+        // Nobody can beat without a quorum, so silence is counted anew after a failure.
+        heard = listen(&region, &heard).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "the running experiments cannot be read");
+            Heard::new()
+        });
+        for (id, (_, since)) in &heard {
+            if since.elapsed() < SILENCE_MAX {
+                continue;
+            }
+            let runner = Runner {
+                region: &region,
+                id,
+            };
+            let why = "The gateway that ran the experiment ended.";
+            if let Err(error) = runner.abandon(why).await {
+                tracing::warn!(experiment = id, %error, "an experiment's faults are not undone yet");
+            }
+        }
+    }
+}
+
+async fn listen(region: &FisRegion, before: &Heard) -> Result<Heard, Trouble> {
+    // An idle region's leader is not asked.
+    if region.catalog.view().list::<Pulse>()?.is_empty() {
+        return Ok(Heard::new());
+    }
+    let pulses = region.catalog.list::<Pulse>().await?.into_iter();
+    let heard = pulses.map(|pulse| {
+        let same = before.get(&pulse.id).filter(|(r, _)| *r == pulse.revision);
+        let since = same.map_or_else(Instant::now, |(_, since)| *since);
+        (pulse.id, (pulse.revision, since))
+    });
+    Ok(heard.collect())
+}

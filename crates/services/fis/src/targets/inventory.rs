@@ -1,0 +1,165 @@
+//! The resources of one kind, as their service describes them.
+
+use serde_json::{Value, json};
+
+use quorate_base::RegionName;
+
+use crate::tags::Tags;
+use crate::targets::apis::{Apis, CACHES, QueryApi, RDS, Refused};
+use crate::targets::described::{at, text, texts};
+use crate::world::Kind;
+
+/// A resource that a target may resolve to.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Candidate {
+    pub(super) id: String,
+    pub(super) arn: String,
+    pub(super) tags: Tags,
+    /// The zones that a target's parameter is compared with.
+    pub(super) zones: Vec<String>,
+    /// Of a global table: its other regions.
+    pub(super) regions: Vec<RegionName>,
+    /// What filters look into.
+    pub(super) described: Value,
+}
+
+impl Apis<'_> {
+    pub(super) async fn candidates(&self, kind: Kind) -> Result<Vec<Candidate>, Refused> {
+        match kind {
+            Kind::DbInstance => self.instances().await,
+            Kind::DbCluster => self.clusters().await,
+            Kind::ReplicationGroup => self.groups().await,
+            Kind::GlobalTable => self.global_tables().await,
+        }
+    }
+
+    /// The items of all pages of `Describe{item}s`.
+    async fn describe(&self, api: QueryApi, item: &str) -> Result<Vec<Value>, Refused> {
+        let (action, path) = (format!("Describe{item}s"), format!("{item}s.{item}"));
+        let mut page = self.query(api, &action, &[]).await?;
+        let mut items = Vec::new();
+        loop {
+            items.extend(at(&page, &path).into_iter().cloned());
+            let Some(marker) = page[0]["Marker"][0].as_str().map(str::to_owned) else {
+                return Ok(items);
+            };
+            page = self.query(api, &action, &[("Marker", &marker)]).await?;
+        }
+    }
+
+    async fn instances(&self) -> Result<Vec<Candidate>, Refused> {
+        let candidate = |described: Value| Candidate {
+            id: text(&described, "DBInstanceIdentifier"),
+            arn: text(&described, "DBInstanceArn"),
+            tags: tags(&described, "TagList.Tag"),
+            zones: texts(&described, "AvailabilityZone"),
+            regions: Vec::new(),
+            described,
+        };
+        let instances = self.describe(RDS, "DBInstance").await?;
+        Ok(instances.into_iter().map(candidate).collect())
+    }
+
+    async fn clusters(&self) -> Result<Vec<Candidate>, Refused> {
+        let instances = self.instances().await?;
+        let candidate = |described: Value| {
+            let members = at(&described, "DBClusterMembers.DBClusterMember");
+            let writer = members
+                .into_iter()
+                .find(|member| text(member, "IsClusterWriter") == "true")
+                .map(|member| text(member, "DBInstanceIdentifier"));
+            let writer = instances.iter().find(|i| Some(&i.id) == writer.as_ref());
+            Candidate {
+                id: text(&described, "DBClusterIdentifier"),
+                arn: text(&described, "DBClusterArn"),
+                tags: tags(&described, "TagList.Tag"),
+                zones: writer.map_or_else(Vec::new, |writer| writer.zones.clone()),
+                regions: Vec::new(),
+                described,
+            }
+        };
+        let clusters = self.describe(RDS, "DBCluster").await?;
+        Ok(clusters.into_iter().map(candidate).collect())
+    }
+
+    async fn groups(&self) -> Result<Vec<Candidate>, Refused> {
+        let mut groups = Vec::new();
+        for described in self.describe(CACHES, "ReplicationGroup").await? {
+            let arn = text(&described, "ARN");
+            let asked = [("ResourceName", arn.as_str())];
+            let listed = match self.query(CACHES, "ListTagsForResource", &asked).await {
+                // A group that is being made or deleted has no tags to show, and no nodes to hit.
+                Err(e) if is_gone(&e) || e.code.ends_with("State") => continue,
+                listed => listed?,
+            };
+            let zones = "NodeGroups.NodeGroupMembers.PreferredAvailabilityZone";
+            groups.push(Candidate {
+                id: text(&described, "ReplicationGroupId"),
+                arn,
+                tags: tags(&listed, "TagList.Tag"),
+                zones: texts(&described, zones),
+                regions: Vec::new(),
+                described,
+            });
+        }
+        Ok(groups)
+    }
+
+    async fn global_tables(&self) -> Result<Vec<Candidate>, Refused> {
+        let (mut tables, mut asked) = (Vec::new(), json!({}));
+        loop {
+            let page = self.dynamodb("ListTables", asked).await?;
+            for name in texts(&page, "TableNames") {
+                match self.global_table(name).await {
+                    Err(refused) if is_gone(&refused) => {}
+                    table => tables.extend(table?),
+                }
+            }
+            match page.get("LastEvaluatedTableName") {
+                Some(last) => asked = json!({ "ExclusiveStartTableName": last }),
+                None => return Ok(tables),
+            }
+        }
+    }
+
+    /// None for a table that is in one region only.
+    async fn global_table(&self, name: String) -> Result<Option<Candidate>, Refused> {
+        let asked = json!({ "TableName": name });
+        let described = self.dynamodb("DescribeTable", asked).await?["Table"].take();
+        let mut regions = texts(&described, "Replicas.RegionName");
+        regions.extend(texts(&described, "GlobalTableWitnesses.RegionName"));
+        let regions = regions.iter().filter_map(|region| region.parse().ok());
+        let regions: Vec<RegionName> = regions.filter(|r| *r != self.region.name).collect();
+        if regions.is_empty() {
+            return Ok(None);
+        }
+        let arn = text(&described, "TableArn");
+        let (mut all, mut asked) = (Tags::new(), json!({ "ResourceArn": arn }));
+        loop {
+            let page = self.dynamodb("ListTagsOfResource", asked.clone()).await?;
+            all.extend(tags(&page, "Tags"));
+            match page.get("NextToken") {
+                Some(token) => asked["NextToken"] = token.clone(),
+                None => break,
+            }
+        }
+        Ok(Some(Candidate {
+            id: name,
+            arn,
+            tags: all,
+            zones: Vec::new(),
+            regions,
+            described,
+        }))
+    }
+}
+
+/// Whether a resource was deleted after it was listed.
+fn is_gone(refused: &Refused) -> bool {
+    refused.code.contains("NotFound")
+}
+
+fn tags(tree: &Value, path: &str) -> Tags {
+    let pair = |tag: &Value| (text(tag, "Key"), text(tag, "Value"));
+    at(tree, path).into_iter().map(pair).collect()
+}

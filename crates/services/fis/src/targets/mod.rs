@@ -1,0 +1,9 @@
+//! From a template's targets to resources, by the APIs that users call.
+
+mod apis;
+mod described;
+mod inventory;
+mod select;
+
+pub(crate) use apis::Apis;
+pub(crate) use select::resolve;

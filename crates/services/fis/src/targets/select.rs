@@ -1,0 +1,200 @@
+//! Which resources a target means, by AWS's "Targets for AWS FIS".
+
+use std::collections::BTreeMap;
+
+use rand::seq::SliceRandom;
+
+use quorate_base::ZoneName;
+
+use crate::catalogue::{self, ResourceType, listed};
+use crate::experiment::Resolved;
+use crate::targets::apis::Apis;
+use crate::targets::described::texts;
+use crate::targets::inventory::Candidate;
+use crate::template::{Plan, Selection, Target};
+use crate::world::{Kind, Trouble};
+
+/// Each resource is watched on its own, and its finding is kept in the catalog.
+const RESOURCES_MAX: usize = 20;
+/// Resources that a refusal names as those that exist.
+const NAMED_MAX: usize = 5;
+
+/// The resources of each target that an action uses.
+pub(crate) async fn resolve(
+    apis: &Apis<'_>,
+    plan: &Plan,
+) -> Result<BTreeMap<String, Vec<Resolved>>, Trouble> {
+    let mut resolved = BTreeMap::new();
+    for (name, target) in &plan.targets {
+        let mut actions = plan.actions.values();
+        if !actions.any(|action| action.targets.values().any(|used| used == name)) {
+            continue;
+        }
+        let of_target = |why: String| Trouble(format!("The target {name} {why}"));
+        let (found, why_empty) = match catalogue::resource_type(&target.resource_type) {
+            Some(known) => {
+                let mut all = apis.candidates(known.kind).await?;
+                all.shuffle(&mut rand::rng());
+                let found = select(target, known, &all, &apis.region.zones).map_err(of_target)?;
+                let hint = "Check its tags, filters, zones and selectionMode.";
+                (found, format!("{} {hint}", existing(known, &all)))
+            }
+            None => {
+                let why = format!("Quorate has no {}.", target.resource_type);
+                (Vec::new(), why)
+            }
+        };
+        if found.is_empty() && !plan.skips_empty_targets() {
+            return Err(of_target(format!(
+                "resolved to no resource. {why_empty} The emptyTargetResolutionMode skip would skip its actions."
+            )));
+        }
+        resolved.insert(name.clone(), found);
+    }
+    Ok(resolved)
+}
+
+/// Takes the first candidates that match. The error goes on from the target's name.
+fn select(
+    target: &Target,
+    known: &ResourceType,
+    all: &[Candidate],
+    zones: &[ZoneName],
+) -> Result<Vec<Resolved>, String> {
+    let is_named = |arn: &String, candidate: &Candidate| match known.kind {
+        Kind::GlobalTable => *arn == candidate.arn,
+        _ => arn.eq_ignore_ascii_case(&candidate.arn),
+    };
+    let arns = &target.resource_arns;
+    if let Some(arn) = arns.iter().find(|a| !all.iter().any(|c| is_named(a, c))) {
+        let existing = existing(known, all);
+        return Err(format!("names {arn}, which does not exist. {existing}"));
+    }
+    let wanted = wanted_zones(target, known.kind, zones)?;
+    let matches = |candidate: &&Candidate| {
+        let mut tags = target.resource_tags.iter();
+        let is_there = |zone: &ZoneName| candidate.zones.iter().any(|z| z == zone.as_str());
+        (arns.is_empty() || arns.iter().any(|arn| is_named(arn, candidate)))
+            && tags.all(|(key, value)| candidate.tags.get(key) == Some(value))
+            && (wanted.is_empty() || wanted.iter().any(is_there))
+            && target.filters.iter().all(|filter| {
+                let found = texts(&candidate.described, &filter.path);
+                found.iter().any(|text| filter.values.contains(text))
+            })
+    };
+    let mut found: Vec<&Candidate> = all.iter().filter(matches).collect();
+    match target.selection() {
+        Some(Selection::Count(count)) => found.truncate(count),
+        // AWS rounds down.
+        Some(Selection::Percent(percent)) => found.truncate(found.len() * percent / 100),
+        Some(Selection::All) | None => {}
+    }
+    if found.len() > RESOURCES_MAX {
+        let count = found.len();
+        return Err(format!(
+            "resolved to {count} resources. At most {RESOURCES_MAX} are allowed: use COUNT(n)."
+        ));
+    }
+    found.sort_by_key(|candidate| &candidate.arn);
+    let has_zone = known.kind == Kind::ReplicationGroup;
+    let resolved = found.into_iter().map(|candidate| Resolved {
+        kind: known.kind,
+        id: candidate.id.clone(),
+        arn: candidate.arn.clone(),
+        zone: wanted.first().filter(|_| has_zone).cloned(),
+        regions: candidate.regions.clone(),
+    });
+    Ok(resolved.collect())
+}
+
+/// The zones that the target's parameter names; empty for any zone.
+fn wanted_zones(target: &Target, kind: Kind, zones: &[ZoneName]) -> Result<Vec<ZoneName>, String> {
+    let Some(named) = target.parameters.values().next() else {
+        return Ok(Vec::new());
+    };
+    let names = match kind {
+        Kind::ReplicationGroup => vec![named.as_str()],
+        _ if named.eq_ignore_ascii_case("all") => Vec::new(),
+        _ => named.split(',').map(str::trim).collect(),
+    };
+    let find = |name: &str| {
+        // AWS maps ids such as use1-az2 to names account by account. Here az2 is the second zone.
+        let number = name.rsplit_once("-az").map(|(_, n)| n.parse::<usize>());
+        let by_id = number.and_then(|number| zones.get(number.ok()?.checked_sub(1)?));
+        let found = by_id.or_else(|| zones.iter().find(|zone| zone.as_str() == name));
+        found.cloned().ok_or_else(|| {
+            let zones = listed(zones.iter().map(ZoneName::as_str));
+            format!("names the zone {name}. The zones of this region are {zones}.")
+        })
+    };
+    names.into_iter().map(find).collect()
+}
+
+fn existing(known: &ResourceType, all: &[Candidate]) -> String {
+    let mut arns: Vec<&str> = all.iter().map(|c| c.arn.as_str()).collect();
+    arns.sort_unstable();
+    let named = listed(arns.into_iter().take(NAMED_MAX));
+    match all.len() {
+        0 => format!("This region has no {}.", known.name),
+        1..=NAMED_MAX => format!("This region has {named}."),
+        count => format!("This region has {named} and {} more.", count - NAMED_MAX),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn selected(more: Value) -> Result<String, String> {
+        let mut target = json!({"resourceType": "aws:rds:db", "selectionMode": "ALL"});
+        for (key, value) in more.as_object().unwrap() {
+            target[key] = value.clone();
+        }
+        let candidate = |id: &str, team: &str, zone: &str, engine: &str| Candidate {
+            id: id.to_owned(),
+            arn: format!("arn:{id}"),
+            tags: [(String::from("team"), team.to_owned())].into(),
+            zones: vec![format!("us-east-1{zone}")],
+            described: json!({"Engine": engine, "Id": id}),
+            ..Candidate::default()
+        };
+        let all = [
+            candidate("p", "x", "a", "mysql"),
+            candidate("q", "x", "b", "postgres"),
+            candidate("r", "y", "b", "postgres"),
+        ];
+        let zones = ["us-east-1a", "us-east-1b"].map(|zone| zone.parse().unwrap());
+        let known = catalogue::resource_type("aws:rds:db").unwrap();
+        let target = serde_json::from_value(target).unwrap();
+        let found = select(&target, known, &all, &zones)?;
+        Ok(found.iter().map(|resource| resource.id.as_str()).collect())
+    }
+
+    #[test]
+    fn arns_tags_filters_zones_and_modes_narrow_a_target() {
+        let zones = |named| json!({"parameters": {"availabilityZoneIdentifiers": named}});
+        let engine = json!([{"path": "Engine", "values": ["postgres", "oracle"]}]);
+        for (target, ids) in [
+            (json!({"resourceArns": ["arn:r", "arn:P"]}), "pr"),
+            (json!({"resourceTags": {"team": "x"}}), "pq"),
+            (json!({"resourceTags": {"team": "x", "b": "c"}}), ""),
+            (
+                json!({"resourceTags": {"team": "x"}, "filters": engine}),
+                "q",
+            ),
+            (zones("us-east-1b"), "qr"),
+            (zones("use1-az1"), "p"),
+            (zones("all"), "pqr"),
+            (json!({"selectionMode": "COUNT(2)"}), "pq"),
+            (json!({"selectionMode": "PERCENT(50)"}), "p"),
+        ] {
+            assert_eq!(selected(target.clone()).as_deref(), Ok(ids), "{target}");
+        }
+        let said = selected(zones("us-east-1f")).unwrap_err();
+        assert!(said.ends_with("are us-east-1a, us-east-1b."), "{said}");
+        let said = selected(json!({"resourceArns": ["arn:s"]})).unwrap_err();
+        assert!(said.ends_with("has arn:p, arn:q, arn:r."), "{said}");
+    }
+}

@@ -1,0 +1,167 @@
+//! A template as clients send it and as the catalog keeps it: both in AWS's field names.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use quorate_base::UnixMillis;
+use quorate_control::Record;
+
+use crate::tags::Tags;
+
+/// AWS's longest action. Its shortest is a minute; tests here may be quicker.
+const DURATION_MAX: Duration = Duration::from_secs(12 * 3_600);
+
+/// A template. Id in the catalog: its own, as in `EXT1a2b3c4d5e6f7a8b`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Template {
+    pub(crate) plan: Plan,
+    pub(crate) tags: Tags,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) updated_at: UnixMillis,
+    /// Tells a repeated request from another one with the same client token.
+    pub(crate) request_digest: String,
+}
+
+impl Record for Template {
+    const TABLE: &'static str = "fis/template";
+    const VERSION: u32 = 1;
+}
+
+/// What an experiment is to do. Each experiment keeps a copy.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Plan {
+    pub(crate) description: String,
+    pub(crate) role_arn: String,
+    pub(crate) stop_conditions: Vec<StopCondition>,
+    #[serde(default)]
+    pub(crate) targets: BTreeMap<String, Target>,
+    pub(crate) actions: BTreeMap<String, Action>,
+    #[serde(default)]
+    pub(crate) experiment_options: Options,
+    /// Stored and shown, without effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) log_configuration: Option<Value>,
+    /// Stored and shown, without effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) experiment_report_configuration: Option<Value>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct StopCondition {
+    pub(crate) source: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) value: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Options {
+    pub(crate) account_targeting: String,
+    pub(crate) empty_target_resolution_mode: String,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            account_targeting: String::from("single-account"),
+            empty_target_resolution_mode: String::from("fail"),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Target {
+    pub(crate) resource_type: String,
+    pub(crate) selection_mode: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) resource_arns: Vec<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) resource_tags: Tags,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) filters: Vec<Filter>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) parameters: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Filter {
+    pub(crate) path: String,
+    pub(crate) values: Vec<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Action {
+    pub(crate) action_id: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) description: Option<String>,
+    #[serde(default)]
+    pub(crate) parameters: BTreeMap<String, String>,
+    /// Names of the plan's targets, by the action's key for them.
+    #[serde(default)]
+    pub(crate) targets: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) start_after: Vec<String>,
+}
+
+/// How many of the matching resources are hit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Selection {
+    All,
+    Count(usize),
+    Percent(usize),
+}
+
+impl Plan {
+    pub(crate) fn skips_empty_targets(&self) -> bool {
+        self.experiment_options.empty_target_resolution_mode == "skip"
+    }
+
+    /// The ARNs of the alarms that stop it.
+    pub(crate) fn stop_alarms(&self) -> impl Iterator<Item = &str> {
+        let alarms = self.stop_conditions.iter().filter(|c| c.source != "none");
+        alarms.filter_map(|condition| condition.value.as_deref())
+    }
+}
+
+impl Target {
+    /// None when the mode cannot be read.
+    pub(crate) fn selection(&self) -> Option<Selection> {
+        if self.selection_mode == "ALL" {
+            return Some(Selection::All);
+        }
+        let (word, number) = self.selection_mode.strip_suffix(')')?.split_once('(')?;
+        match (word, number.parse().ok()?) {
+            ("COUNT", count @ 1..) => Some(Selection::Count(count)),
+            ("PERCENT", percent @ 1..=100) => Some(Selection::Percent(percent)),
+            _ => None,
+        }
+    }
+}
+
+impl Action {
+    /// None when it has no duration that is allowed.
+    pub(crate) fn duration(&self) -> Option<Duration> {
+        let text = self.parameters.get("duration")?;
+        let read: jiff::SignedDuration = text.parse().ok().filter(|_| text.starts_with('P'))?;
+        let duration = Duration::try_from(read).ok()?;
+        let allowed = Duration::from_secs(1)..=DURATION_MAX;
+        allowed.contains(&duration).then_some(duration)
+    }
+
+    pub(crate) fn forces_failover(&self) -> bool {
+        let asked = self.parameters.get("forceFailover");
+        asked.is_some_and(|word| word.eq_ignore_ascii_case("true"))
+    }
+
+    /// The items of a parameter that is a list.
+    pub(crate) fn list(&self, parameter: &str) -> Vec<&str> {
+        let text = self.parameters.get(parameter);
+        text.map_or_else(Vec::new, |text| text.split(',').map(str::trim).collect())
+    }
+}

@@ -1,0 +1,216 @@
+//! From the looks at a resource to a finding, and from findings to a verdict. Pure.
+//!
+//! A finding says only what a look has shown. No experiment writes to a database, so none counts lost writes.
+
+use serde::{Deserialize, Serialize};
+
+use crate::world::Sight;
+
+/// A resource is back once it has looked whole for so long: a node's report may be a moment old.
+const STEADY_MS: u64 = 1_000;
+
+/// What became of one resource under one action.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Finding {
+    pub(crate) has_passed: bool,
+    pub(crate) has_failed_over: bool,
+    /// None where that cannot be seen.
+    pub(crate) without_writes_ms: Option<u64>,
+    /// From the end of the fault until all copies were back.
+    pub(crate) recovery_ms: Option<u64>,
+    pub(crate) text: String,
+}
+
+/// The looks at one resource, from the start of its fault. Times are milliseconds from that start.
+#[derive(Debug)]
+pub(crate) struct Watch {
+    before: Sight,
+    last: Sight,
+    last_ms: u64,
+    without_writes_ms: u64,
+    /// Time in which looks failed.
+    blind_ms: u64,
+    waiting_writes_max: u64,
+    fault_ended_ms: Option<u64>,
+    whole_since_ms: Option<u64>,
+}
+
+impl Watch {
+    pub(crate) fn new(before: Sight) -> Watch {
+        Watch {
+            last: before.clone(),
+            before,
+            last_ms: 0,
+            without_writes_ms: 0,
+            blind_ms: 0,
+            waiting_writes_max: 0,
+            fault_ended_ms: None,
+            whole_since_ms: None,
+        }
+    }
+
+    /// Takes a look in; none for one that failed. A look stands for the time since the one before.
+    pub(crate) fn see(&mut self, now_ms: u64, sight: Option<Sight>) {
+        let passed_ms = now_ms.saturating_sub(self.last_ms);
+        self.last_ms = now_ms;
+        let Some(sight) = sight else {
+            self.blind_ms += passed_ms;
+            self.whole_since_ms = None;
+            return;
+        };
+        if sight.takes_writes == Some(false) {
+            self.without_writes_ms += passed_ms;
+        }
+        let waiting = sight.waiting_writes.unwrap_or(0);
+        self.waiting_writes_max = self.waiting_writes_max.max(waiting);
+        let is_whole = self.fault_ended_ms.is_some()
+            && sight.is_settled
+            && sight.takes_writes != Some(false)
+            && sight.copies_ready >= self.before.copies_ready.min(sight.copies);
+        self.whole_since_ms = is_whole.then(|| self.whole_since_ms.unwrap_or(now_ms));
+        self.last = sight;
+    }
+
+    pub(crate) fn end_fault(&mut self, now_ms: u64) {
+        self.fault_ended_ms = Some(now_ms);
+    }
+
+    pub(crate) fn lacks_writer(&self) -> bool {
+        self.last.takes_writes == Some(false)
+    }
+
+    pub(crate) fn is_back(&self) -> bool {
+        let since = self.whole_since_ms;
+        since.is_some_and(|since| self.last_ms - since >= STEADY_MS)
+    }
+
+    /// What was seen of the resource `id`. With `must_fail_over`, it fails if its writer stayed.
+    pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> Finding {
+        let (from, to) = (&self.before.writer, &self.last.writer);
+        let has_failed_over = from != to && !to.is_empty();
+        let mut said = vec![match (has_failed_over, must_fail_over) {
+            (true, _) => format!("{id} failed over from {from} to {to}."),
+            (false, true) => format!("{id} did not fail over."),
+            (false, false) if to.is_empty() => format!("{id} was hit."),
+            (false, false) => format!("{id} kept its writer in {to}."),
+        }];
+        let without_writes_ms = self.before.takes_writes.map(|_| self.without_writes_ms);
+        said.extend(without_writes_ms.map(|ms| match ms {
+            0 => String::from("No look found it unable to take writes."),
+            ms => format!("It took no writes for {}.", seconds(ms)),
+        }));
+        if self.before.waiting_writes.is_some() {
+            let most = self.waiting_writes_max;
+            said.push(format!("Up to {most} writes waited for another region."));
+        }
+        let ended_ms = self.fault_ended_ms.unwrap_or(self.last_ms);
+        let back_ms = self.whole_since_ms.filter(|_| self.is_back());
+        let recovery_ms = back_ms.map(|at| at.saturating_sub(ended_ms));
+        let (ready, copies) = (self.last.copies_ready, self.last.copies);
+        said.push(match recovery_ms {
+            Some(ms) => format!(
+                "It had {ready} of {copies} copies ready {} after the fault.",
+                seconds(ms)
+            ),
+            None => format!(
+                "It had not recovered {} after the fault, with {ready} of {copies} copies ready.",
+                seconds(self.last_ms.saturating_sub(ended_ms))
+            ),
+        });
+        if self.blind_ms > 0 {
+            let blind = seconds(self.blind_ms);
+            said.push(format!("It could not be seen for {blind}."));
+        }
+        Finding {
+            has_passed: recovery_ms.is_some() && (has_failed_over || !must_fail_over),
+            has_failed_over,
+            without_writes_ms,
+            recovery_ms,
+            text: said.join(" "),
+        }
+    }
+}
+
+/// The verdict on an experiment with these findings.
+pub(crate) fn verdict(findings: &[&Finding]) -> String {
+    if findings.is_empty() {
+        return String::from("Verdict: none. No fault was observed.");
+    }
+    let has_passed = findings.iter().all(|finding| finding.has_passed);
+    let word = if has_passed { "passed" } else { "failed" };
+    let texts: Vec<&str> = findings.iter().map(|f| f.text.as_str()).collect();
+    format!(
+        "Verdict: {word}. {} Lost writes were not counted.",
+        texts.join(" ")
+    )
+}
+
+/// Rounded up, so that a short gap is not shown as none.
+fn seconds(ms: u64) -> String {
+    let tenths = ms.div_ceil(100);
+    format!("{}.{} s", tenths / 10, tenths % 10)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sight(writer: &str, takes_writes: bool, copies_ready: usize) -> Option<Sight> {
+        Some(Sight {
+            writer: writer.to_owned(),
+            takes_writes: Some(takes_writes),
+            is_settled: true,
+            copies: 2,
+            copies_ready,
+            waiting_writes: None,
+        })
+    }
+
+    fn watched(looks: Vec<(u64, Option<Sight>)>) -> Watch {
+        let mut watch = Watch::new(sight("a", true, 2).unwrap());
+        watch.end_fault(0);
+        for (ms, sight) in looks {
+            watch.see(ms, sight);
+        }
+        watch
+    }
+
+    #[test]
+    fn a_failover_is_told_with_its_times() {
+        let watch = watched(vec![
+            (100, sight("a", true, 2)),
+            (1_300, sight("b", false, 0)),
+            (1_400, sight("b", true, 1)),
+            (3_000, sight("b", true, 2)),
+            (4_000, sight("b", true, 2)),
+        ]);
+        assert_eq!(
+            verdict(&[&watch.finding("db", true)]),
+            "Verdict: passed. db failed over from a to b. It took no writes for 1.2 s. \
+             It had 2 of 2 copies ready 3.0 s after the fault. Lost writes were not counted."
+        );
+    }
+
+    #[test]
+    fn a_copy_that_stays_away_fails() {
+        let finding = watched(vec![(9_000, sight("b", true, 1))]).finding("db", true);
+        assert!(!finding.has_passed);
+        assert!(verdict(&[&finding]).starts_with("Verdict: failed."));
+    }
+
+    #[test]
+    fn a_writer_that_stays_fails_only_an_ordered_failover() {
+        let whole = || sight("a", true, 2);
+        let watch = watched(vec![(100, whole()), (1_100, whole())]);
+        assert!(!watch.finding("db", true).has_passed);
+        assert!(watch.finding("db", false).has_passed);
+    }
+
+    #[test]
+    fn a_failed_look_proves_nothing() {
+        let watch = watched(vec![(100, sight("a", true, 2)), (2_100, None)]);
+        let finding = watch.finding("db", false);
+        assert!(!finding.has_passed);
+        assert!(finding.text.ends_with("It could not be seen for 2.0 s."));
+    }
+}

@@ -1,0 +1,105 @@
+//! What experiments need and no API offers: lasting faults, and looks at a resource from inside.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{Boxed, RegionName, ZoneName};
+use quorate_control::CatalogError;
+
+/// Why something could not be done or seen: whole sentences, which users read in an experiment's state.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Trouble(pub String);
+
+impl From<CatalogError> for Trouble {
+    fn from(error: CatalogError) -> Trouble {
+        Trouble(format!("The catalog failed: {error}."))
+    }
+}
+
+/// The kinds of resources that experiments can target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    /// A DB instance, also one of a cluster.
+    DbInstance,
+    /// An Aurora cluster or a Multi-AZ DB cluster.
+    DbCluster,
+    /// A Redis or Valkey replication group.
+    ReplicationGroup,
+    /// A global table of DynamoDB.
+    GlobalTable,
+}
+
+/// A fault that lasts until it is undone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fault {
+    /// The cache nodes of one replication group lose power in one zone.
+    Power {
+        /// The group's id.
+        group: String,
+        /// The zone.
+        zone: ZoneName,
+    },
+    /// The region neither sends to these regions nor receives from them.
+    Isolation(Vec<RegionName>),
+}
+
+/// One action's claim on a fault. A fault that several hold ends with the last hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hold {
+    /// Letters and digits, unique among all holds of all regions.
+    pub id: String,
+    /// The fault.
+    pub fault: Fault,
+    /// How long it is meant to last.
+    pub duration: Duration,
+}
+
+/// One look at a resource.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Sight {
+    /// Where it takes writes, as in `us-east-1a`; empty for a resource without one such place.
+    pub writer: String,
+    /// Whether it takes writes; none where that cannot be seen, or it is not meant to.
+    pub takes_writes: Option<bool>,
+    /// Whether no reboot or failover is under way.
+    pub is_settled: bool,
+    /// The copies that it should have.
+    pub copies: usize,
+    /// Those that run and are in sync.
+    pub copies_ready: usize,
+    /// Of a global table: writes that another region has not confirmed.
+    pub waiting_writes: Option<u64>,
+}
+
+/// A metric of CloudWatch that Quorate measures.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Metric {
+    /// `ReplicaLag` of a DB instance, in seconds.
+    ReplicaLag(String),
+    /// `AuroraReplicaLag` of a DB instance, in milliseconds.
+    AuroraReplicaLag(String),
+    /// `FreeStorageSpace` of a DB instance, in bytes.
+    FreeStorageSpace(String),
+    /// `ReplicationLatency` of a table towards a region, in milliseconds.
+    ReplicationLatency(String, RegionName),
+    /// `PendingReplicationCount` of a table towards a region.
+    PendingReplicationCount(String, RegionName),
+}
+
+/// One region from inside.
+pub trait World: Send + Sync {
+    /// Begins a fault. The answer says what else the fault hits, and is empty if it hits only its target.
+    fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>>;
+
+    /// Ends a hold. Does nothing for one that was never injected, or has ended.
+    fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>>;
+
+    /// Looks at a resource; none when it is gone.
+    fn look<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>>;
+
+    /// The value of each metric at this moment, where it has one.
+    fn measure<'a>(&'a self, metrics: &'a [Metric])
+    -> Boxed<'a, Result<Vec<Option<f64>>, Trouble>>;
+}
