@@ -6,6 +6,7 @@
 pub mod bank;
 pub mod convergence;
 pub mod fencing;
+pub mod freshness;
 pub mod gaps;
 pub mod ledger;
 pub mod linearizability;
