@@ -7,9 +7,12 @@ mod calm;
 mod dynamodb;
 mod fault;
 mod global;
+mod memcached;
 mod multi_az;
 mod mysql;
 mod postgres;
+mod prove;
+mod redis_ledger;
 mod region;
 mod target;
 mod verdict;
@@ -19,10 +22,15 @@ pub use calm::{CalmDatabase, CalmRegion, CalmResource, CalmVerdict, Requests, ru
 pub use dynamodb::{DrillTable, DynamoDbDrill, DynamoDbVerdict, Freshness, Reply, run_dynamodb};
 pub use fault::{Fault, FaultTarget};
 pub use global::{DrillGlobalTable, GlobalDrill, GlobalVerdict, run_global};
+pub use memcached::MemcachedLedger;
 pub use multi_az::{MultiAzDrill, run_multi_az};
 pub use mysql::MysqlLedger;
 pub use postgres::PostgresLedger;
+pub use prove::{
+    COLUMNS, Loses, Measured, Part, Promise, Proof, Row, RowReport, RowVerdict, Trial, Writes,
+};
+pub use redis_ledger::RedisLedger;
 pub use region::{Boxed, DrillEvent, DrillInstance, DrillRegion, InstanceState};
 pub use target::{DatabaseTarget, DrillEngine};
 pub use verdict::{DrillVerdict, EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN};
-pub use workload::{Ledger, Session, Workload, WorkloadConfig, WriteEnd};
+pub use workload::{Ledger, Readable, Reader, Session, Workload, WorkloadConfig, WriteEnd};

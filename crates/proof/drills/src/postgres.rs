@@ -16,7 +16,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::region::Boxed;
 use crate::target::DatabaseTarget;
-use crate::workload::{Ledger, Session, WriteEnd};
+use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
 
 /// Longest time until a connection is there, TLS and authentication included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,6 +29,8 @@ const CREATE: &str = "CREATE TABLE IF NOT EXISTS quorate_ledger (run bigint NOT 
      written_at timestamptz NOT NULL DEFAULT clock_timestamp())";
 const INSERT: &str = "INSERT INTO quorate_ledger (run, id) VALUES ($1, $2)";
 const SELECT: &str = "SELECT id FROM quorate_ledger WHERE run = $1";
+const INDEX: &str = "CREATE INDEX IF NOT EXISTS quorate_ledger_id ON quorate_ledger (run, id)";
+const FIND: &str = "SELECT 1 FROM quorate_ledger WHERE run = $1 AND id = $2";
 
 impl DatabaseTarget {
     /// Opens a connection whose server's certificate is verified in full.
@@ -78,6 +80,8 @@ impl DatabaseTarget {
 #[derive(Debug, Clone)]
 pub struct PostgresLedger {
     target: DatabaseTarget,
+    /// Where rows are read.
+    reads: DatabaseTarget,
     run: i64,
 }
 
@@ -97,7 +101,61 @@ impl PostgresLedger {
             .await
             .context("find the number of the run")?;
         let run = row.try_get(0)?;
-        Ok(PostgresLedger { target, run })
+        let reads = target.clone();
+        Ok(PostgresLedger { target, reads, run })
+    }
+
+    /// The same for a ledger that is read at `reads` while it is written. Ledgers that run side by side differ in `run`.
+    ///
+    /// # Errors
+    /// When the database cannot be reached or refuses.
+    pub async fn prepare_read(
+        target: DatabaseTarget,
+        reads: DatabaseTarget,
+        run: u32,
+    ) -> anyhow::Result<PostgresLedger> {
+        let client = target.connect().await?;
+        let create = format!("{CREATE}; {INDEX}");
+        let created = tokio::time::timeout(WRITE_TIMEOUT, client.batch_execute(&create)).await;
+        created
+            .context("no ledger table in time")?
+            .context("create the ledger table")?;
+        let run = run.into();
+        Ok(PostgresLedger { target, reads, run })
+    }
+}
+
+impl Readable for PostgresLedger {
+    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
+        Box::pin(async move {
+            let client = self.reads.connect().await?;
+            let find = tokio::time::timeout(CONNECT_TIMEOUT, client.prepare(FIND))
+                .await
+                .context("no prepared statement in time")??;
+            let run = self.run;
+            Ok(Box::new(PostgresReader { client, find, run }) as Box<dyn Reader>)
+        })
+    }
+}
+
+struct PostgresReader {
+    client: Client,
+    find: Statement,
+    run: i64,
+}
+
+impl Reader for PostgresReader {
+    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+        Box::pin(async move {
+            let id = i64::try_from(id.0)?;
+            let rows = tokio::time::timeout(
+                CONNECT_TIMEOUT,
+                self.client.query(&self.find, &[&self.run, &id]),
+            )
+            .await
+            .context("no answer to the read in time")??;
+            Ok(!rows.is_empty())
+        })
     }
 }
 
@@ -119,7 +177,7 @@ impl Ledger for PostgresLedger {
 
     fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
-            let client = self.target.connect().await?;
+            let client = self.reads.connect().await?;
             let rows = tokio::time::timeout(READ_TIMEOUT, client.query(SELECT, &[&self.run]))
                 .await
                 .context("the rows were not read back in time")??;

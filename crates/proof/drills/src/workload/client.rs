@@ -53,6 +53,14 @@ impl WriteEnd {
         }
     }
 
+    /// The end of a write that has no commit of its own: after any error it may be there.
+    pub(crate) fn of_one_step(written: anyhow::Result<()>) -> WriteEnd {
+        match written {
+            Ok(()) => WriteEnd::acknowledged(),
+            Err(error) => WriteEnd::unknown(format!("{error:#}")),
+        }
+    }
+
     /// Nobody knows; the session is not used again.
     #[must_use]
     pub fn unknown(why: String) -> WriteEnd {
@@ -68,6 +76,18 @@ impl WriteEnd {
 pub trait Session: Send {
     /// Writes one row and commits it. Bounded in time by the implementation.
     fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd>;
+}
+
+/// One connection that reads. It is not used again after an error.
+pub trait Reader: Send {
+    /// Whether the write is there. Bounded in time by the implementation.
+    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>>;
+}
+
+/// A ledger whose rows can be read one by one while it is written.
+pub trait Readable: Send + Sync {
+    /// Opens a connection. Bounded in time by the implementation.
+    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>>;
 }
 
 /// A ledger that sessions write to.

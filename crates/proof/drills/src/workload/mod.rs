@@ -4,5 +4,6 @@ mod client;
 mod recorder;
 mod run;
 
-pub use client::{Ledger, Session, WriteEnd};
+pub use client::{Ledger, Readable, Reader, Session, WriteEnd};
+pub(crate) use recorder::Recorder;
 pub use run::{Workload, WorkloadConfig};

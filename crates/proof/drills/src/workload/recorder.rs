@@ -15,6 +15,8 @@ pub(crate) struct Recorder {
     attempts: Mutex<Vec<Attempt>>,
     /// The latest start of a write that was acknowledged.
     newest_acknowledged: watch::Sender<Option<u64>>,
+    /// The write that was acknowledged last, and when.
+    latest: watch::Sender<Option<(WriteId, u64)>>,
 }
 
 impl Recorder {
@@ -23,6 +25,7 @@ impl Recorder {
             start: Instant::now(),
             attempts: Mutex::default(),
             newest_acknowledged: watch::Sender::new(None),
+            latest: watch::Sender::new(None),
         }
     }
 
@@ -46,7 +49,13 @@ impl Recorder {
         if outcome == Outcome::Acknowledged {
             self.newest_acknowledged
                 .send_modify(|newest| *newest = (*newest).max(Some(start_us)));
+            self.latest.send_replace(Some((id, end_us)));
         }
+    }
+
+    /// Follows the write that was acknowledged last, with the time of its acknowledgement.
+    pub(crate) fn latest(&self) -> watch::Receiver<Option<(WriteId, u64)>> {
+        self.latest.subscribe()
     }
 
     /// Waits until a write that began at or after `at_us` is acknowledged; whether one was within the time.

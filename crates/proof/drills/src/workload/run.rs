@@ -78,6 +78,10 @@ impl Workload {
         self.recorder.acknowledged_since(at_us, within).await
     }
 
+    pub(crate) fn recorder(&self) -> Arc<Recorder> {
+        self.recorder.clone()
+    }
+
     /// The history so far.
     #[must_use]
     pub fn history(&self) -> History {

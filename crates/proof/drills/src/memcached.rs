@@ -1,0 +1,126 @@
+//! The ledger as keys on one node of Memcached, by its text protocol.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_oracle::WriteId;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::region::Boxed;
+use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The keys of one run on one node.
+#[derive(Debug, Clone)]
+pub struct MemcachedLedger {
+    node: SocketAddr,
+    run: u32,
+    /// Memcached does not list its keys, so the ledger is read back by asking for each.
+    attempted: Arc<Mutex<Vec<WriteId>>>,
+}
+
+impl MemcachedLedger {
+    /// `run` must be new to the node.
+    #[must_use]
+    pub fn new(node: SocketAddr, run: u32) -> MemcachedLedger {
+        MemcachedLedger {
+            node,
+            run,
+            attempted: Arc::default(),
+        }
+    }
+
+    async fn open(&self) -> anyhow::Result<MemcachedSession> {
+        let stream = timeout(ANSWER_TIMEOUT, TcpStream::connect(self.node)).await;
+        let stream = stream.context("no connection in time")??;
+        stream.set_nodelay(true)?;
+        Ok(MemcachedSession {
+            stream: BufReader::new(stream),
+            ledger: self.clone(),
+        })
+    }
+
+    fn attempted(&self) -> std::sync::MutexGuard<'_, Vec<WriteId>> {
+        self.attempted.lock().expect("no holder of the lock panics")
+    }
+}
+
+impl Ledger for MemcachedLedger {
+    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
+        Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn Session>) })
+    }
+
+    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+        Box::pin(async move {
+            let (mut session, mut rows) = (self.open().await?, Vec::new());
+            let attempted = self.attempted().clone();
+            for id in attempted {
+                if session.has(id).await? {
+                    rows.push(id);
+                }
+            }
+            Ok(rows)
+        })
+    }
+}
+
+impl Readable for MemcachedLedger {
+    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
+        Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn Reader>) })
+    }
+}
+
+struct MemcachedSession {
+    stream: BufReader<TcpStream>,
+    ledger: MemcachedLedger,
+}
+
+impl MemcachedSession {
+    async fn send(&mut self, command: String) -> anyhow::Result<String> {
+        self.stream.write_all(command.as_bytes()).await?;
+        self.line().await
+    }
+
+    async fn line(&mut self) -> anyhow::Result<String> {
+        let mut line = String::new();
+        let read = timeout(ANSWER_TIMEOUT, self.stream.read_line(&mut line)).await;
+        ensure!(read.context("no answer in time")?? > 0, "the node hung up");
+        Ok(line.trim_end().to_owned())
+    }
+
+    async fn set(&mut self, id: WriteId) -> anyhow::Result<()> {
+        self.ledger.attempted().push(id);
+        let run = self.ledger.run;
+        let answer = self.send(format!("set {run}:{id} 0 0 1\r\n1\r\n")).await?;
+        ensure!(answer == "STORED", "the node answered {answer}");
+        Ok(())
+    }
+}
+
+impl Session for MemcachedSession {
+    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+        Box::pin(async move { WriteEnd::of_one_step(self.set(id).await) })
+    }
+}
+
+impl Reader for MemcachedSession {
+    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+        Box::pin(async move {
+            let run = self.ledger.run;
+            match self.send(format!("get {run}:{id}\r\n")).await? {
+                end if end == "END" => Ok(false),
+                value if value.starts_with("VALUE ") => {
+                    let rest = [self.line().await?, self.line().await?];
+                    ensure!(rest == ["1", "END"], "the node answered {rest:?}");
+                    Ok(true)
+                }
+                other => bail!("the node answered {other}"),
+            }
+        })
+    }
+}

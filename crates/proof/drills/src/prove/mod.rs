@@ -1,0 +1,17 @@
+//! `quorate prove`: one probe for every service, the judgement of what it measured, and the table.
+//!
+//! Owns the rows, what each promises, and the order of a trial. Must not know how a resource is made or broken.
+
+mod html;
+mod judge;
+mod probe;
+mod promise;
+mod report;
+mod row;
+mod trial;
+
+pub use probe::Part;
+pub use promise::{Loses, Promise, Writes};
+pub use report::{COLUMNS, Measured, Proof, RowReport, RowVerdict};
+pub use row::Row;
+pub use trial::Trial;

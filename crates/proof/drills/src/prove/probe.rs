@@ -1,0 +1,223 @@
+//! The clients of one part: writers, a reader that asks for fresh writes, and one that waits for the missed ones.
+//!
+//! The readers are two, so that a late write does not hold up the next sample. One reader would count a long stall once.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use quorate_oracle::WriteId;
+use quorate_oracle::freshness::Sighting;
+use quorate_oracle::ledger::{History, check_ledger};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::judge::{Moments, Observed};
+use super::promise::{Loses, Promise};
+use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConfig};
+
+/// The load is light, because all services share one machine with their clients.
+const WRITERS: u32 = 2;
+const WRITE_EVERY: Duration = Duration::from_millis(25);
+const SAMPLE_EVERY: Duration = Duration::from_millis(25);
+/// A missed write is asked for again after a tenth of its age, within these bounds.
+const ASK_AGAIN_MIN: Duration = Duration::from_millis(1);
+const ASK_AGAIN_MAX: Duration = Duration::from_millis(20);
+/// How long a copy may take to catch up after the last write.
+const READ_BACK_WITHIN: Duration = Duration::from_secs(60);
+const READ_BACK_EVERY: Duration = Duration::from_millis(200);
+
+/// What takes writes on its own: a database, a shard, a node of a cache, or one region of a global table.
+pub struct Part {
+    name: String,
+    ledger: Arc<dyn Ledger>,
+    reads: Arc<dyn Readable>,
+    promise: Promise,
+}
+
+impl Part {
+    /// `name` stands in sentences, as in "shard 2". The ledger must be empty.
+    pub fn new(name: &str, ledger: impl Ledger + Readable + 'static, promise: Promise) -> Part {
+        let ledger = Arc::new(ledger);
+        Part {
+            name: name.to_owned(),
+            reads: ledger.clone(),
+            ledger,
+            promise,
+        }
+    }
+
+    /// Reads the ledger back. A copy that may lag gets time to catch up.
+    async fn read_back(&self, history: &History) -> Result<Vec<WriteId>, String> {
+        let catches_up = !self.promise.fresh_reads && self.promise.loses == Loses::Nothing;
+        let deadline = Instant::now() + READ_BACK_WITHIN;
+        loop {
+            let rows = self.ledger.read_back().await;
+            let is_final = |rows: &Vec<_>| !catches_up || check_ledger(history, rows).lost == 0;
+            if rows.as_ref().is_ok_and(is_final) || Instant::now() >= deadline {
+                return rows.map_err(|error| format!("{error:#}"));
+            }
+            sleep(READ_BACK_EVERY).await;
+        }
+    }
+}
+
+/// A part with its clients at work. Dropping it ends them.
+pub(super) struct Probe {
+    part: Part,
+    pub(super) workload: Workload,
+    pub(super) moments: Moments,
+    readings: Arc<Mutex<Readings>>,
+    readers: JoinSet<()>,
+}
+
+impl Probe {
+    pub(super) fn start(part: Part) -> Probe {
+        let config = WorkloadConfig {
+            clients: WRITERS,
+            pause: WRITE_EVERY,
+            backoff_max: Duration::from_millis(50),
+            ..WorkloadConfig::default()
+        };
+        let workload = Workload::start(&part.ledger, config);
+        let readings = Arc::<Mutex<Readings>>::default();
+        let client = || ReadClient {
+            reads: part.reads.clone(),
+            reader: None,
+            recorder: workload.recorder(),
+            readings: readings.clone(),
+        };
+        // The samples of one trial bound the queue.
+        let (missed, to_chase) = mpsc::unbounded_channel();
+        let mut readers = JoinSet::new();
+        readers.spawn(client().sample(missed));
+        readers.spawn(client().chase(to_chase));
+        Probe {
+            part,
+            workload,
+            moments: Moments::default(),
+            readings,
+            readers,
+        }
+    }
+
+    pub(super) fn promise(&self) -> Promise {
+        self.part.promise
+    }
+
+    /// Stops the clients, and reads the ledger back.
+    pub(super) async fn finish(mut self) -> Observed {
+        let history = self.workload.stop().await;
+        let rows = self.part.read_back(&history).await;
+        self.readers.shutdown().await;
+        let readings = std::mem::take(&mut *locked(&self.readings));
+        Observed {
+            name: self.part.name,
+            promise: self.part.promise,
+            moments: self.moments,
+            history,
+            rows,
+            sightings: readings.sightings,
+            answered_us: readings.answered_us,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Readings {
+    sightings: Vec<Sighting>,
+    answered_us: Vec<u64>,
+}
+
+fn locked(readings: &Mutex<Readings>) -> MutexGuard<'_, Readings> {
+    readings.lock().expect("no holder of the lock panics")
+}
+
+/// A write that a read has missed.
+struct Missed {
+    id: WriteId,
+    acknowledged_us: u64,
+    /// Its place among the sightings.
+    sighting: usize,
+}
+
+struct ReadClient {
+    reads: Arc<dyn Readable>,
+    reader: Option<Box<dyn Reader>>,
+    recorder: Arc<Recorder>,
+    readings: Arc<Mutex<Readings>>,
+}
+
+impl ReadClient {
+    /// Asks for a write the moment that it is acknowledged. While none is, asks for the last one, to show that reads go on.
+    async fn sample(mut self, missed: mpsc::UnboundedSender<Missed>) {
+        let mut latest = self.recorder.latest();
+        loop {
+            sleep(SAMPLE_EVERY).await;
+            latest.mark_unchanged();
+            let is_new = timeout(2 * WRITE_EVERY, latest.changed()).await.is_ok();
+            let Some((id, acknowledged_us)) = *latest.borrow() else {
+                continue;
+            };
+            let Some(is_there) = self.ask(id).await.filter(|_| is_new) else {
+                continue;
+            };
+            let lag_us = (!is_there).then(|| self.recorder.now_us() - acknowledged_us);
+            let mut readings = locked(&self.readings);
+            let write = Missed {
+                id,
+                acknowledged_us,
+                sighting: readings.sightings.len(),
+            };
+            readings.sightings.push(Sighting { id, lag_us });
+            if !is_there && missed.send(write).is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Asks for the missed writes in turn, until each is there. A lost write never is, and must not hold up the others.
+    async fn chase(mut self, mut missed: mpsc::UnboundedReceiver<Missed>) {
+        let mut awaited = VecDeque::new();
+        loop {
+            awaited.extend(std::iter::from_fn(|| missed.try_recv().ok()));
+            let next = match awaited.pop_front() {
+                None => missed.recv().await,
+                some => some,
+            };
+            let Some(write) = next else { return };
+            let answer = self.ask(write.id).await;
+            let lag_us = self.recorder.now_us() - write.acknowledged_us;
+            locked(&self.readings).sightings[write.sighting].lag_us = Some(lag_us);
+            if answer != Some(true) {
+                awaited.push_back(write);
+                sleep(Duration::from_micros(lag_us / 10).clamp(ASK_AGAIN_MIN, ASK_AGAIN_MAX)).await;
+            }
+        }
+    }
+
+    /// Whether the write is there; none if the read got no answer.
+    async fn ask(&mut self, id: WriteId) -> Option<bool> {
+        let began_us = self.recorder.now_us();
+        let answer = async {
+            let mut reader = match self.reader.take() {
+                Some(reader) => reader,
+                None => self.reads.reader().await?,
+            };
+            let is_there = reader.has(id).await?;
+            self.reader = Some(reader);
+            anyhow::Ok(is_there)
+        };
+        match answer.await {
+            Ok(is_there) => {
+                locked(&self.readings).answered_us.push(began_us);
+                Some(is_there)
+            }
+            Err(error) => {
+                tracing::debug!(%id, "a read got no answer: {error:#}");
+                None
+            }
+        }
+    }
+}

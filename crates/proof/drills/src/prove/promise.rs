@@ -1,0 +1,54 @@
+//! What a service promises to the clients of one of its parts.
+
+/// Which acknowledged writes may be gone after the fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Loses {
+    /// None.
+    Nothing,
+    /// Those from before the fault: the part has no second copy.
+    WhatItHeld,
+    /// Any: the service acknowledges before it replicates.
+    Anything,
+}
+
+/// What becomes of writes while the fault lasts. They always resume when it ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Writes {
+    /// They are acknowledged again although the fault lasts.
+    GoOn,
+    /// None is acknowledged, because too few copies are left. Reads are answered.
+    Wait,
+    /// Nothing is promised: the part is down.
+    Stop,
+}
+
+/// The promises of one part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Promise {
+    /// What may be lost.
+    pub loses: Loses,
+    /// Whether a read finds each write that was acknowledged before it began.
+    pub fresh_reads: bool,
+    /// What becomes of writes.
+    pub writes: Writes,
+}
+
+impl Promise {
+    /// Nothing is lost, no read is stale, and writes go on.
+    pub const STRONG: Promise = Promise {
+        loses: Loses::Nothing,
+        fresh_reads: true,
+        writes: Writes::GoOn,
+    };
+    /// Reads may be stale, but every write arrives in the end.
+    pub const EVENTUAL: Promise = Promise {
+        fresh_reads: false,
+        ..Promise::STRONG
+    };
+    /// A node of a cache without copies, when the fault hits it.
+    pub const EMPTIED: Promise = Promise {
+        loses: Loses::WhatItHeld,
+        fresh_reads: true,
+        writes: Writes::Stop,
+    };
+}

@@ -1,0 +1,237 @@
+//! The table as data, and the words of its cells.
+
+use serde::Serialize;
+
+use super::row::Row;
+use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN};
+
+/// The headings of [`RowReport::cells`].
+pub const COLUMNS: [&str; 8] = [
+    "service and form",
+    "how it replicates",
+    "fault",
+    "time without writes",
+    "acknowledged writes lost",
+    "stale reads seen",
+    "lag p99",
+    "verdict",
+];
+
+/// What clients measured. Times are microseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Measured {
+    /// The longest time without an acknowledgement, from the fault on, on the part that waited longest.
+    pub without_writes_us: u64,
+    /// Writes that were acknowledged.
+    pub acknowledged: u64,
+    /// Those of them that were not there in the end.
+    pub lost: u64,
+    /// Whether the service allows such losses.
+    pub may_lose: bool,
+    /// Reads that asked for a write right after its acknowledgement.
+    pub reads: u64,
+    /// Those of them that missed it.
+    pub stale_reads: u64,
+    /// Whether the service allows stale reads.
+    pub may_be_stale: bool,
+    /// The time within which readers found 99 of 100 writes.
+    pub lag_p99_us: u64,
+    /// The longest such time.
+    pub lag_max_us: u64,
+}
+
+/// What a row came to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RowVerdict {
+    /// Every promise held.
+    Held,
+    /// A promise broke.
+    Broken,
+    /// Nothing was measured.
+    NotRun,
+}
+
+/// One row of the table.
+#[derive(Debug, Clone, Serialize)]
+pub struct RowReport {
+    #[serde(skip)]
+    row: Row,
+    name: &'static str,
+    service: &'static str,
+    replication: &'static str,
+    fault: &'static str,
+    /// None if the row was not run.
+    pub measured: Option<Measured>,
+    /// What it came to.
+    pub verdict: RowVerdict,
+    /// Which promises broke, or why the row was not run.
+    pub reasons: Vec<String>,
+    /// What else was measured.
+    pub notes: Vec<String>,
+}
+
+impl RowReport {
+    /// A row that could not be run; `why` is whole sentences.
+    #[must_use]
+    pub fn not_run(row: Row, why: String) -> RowReport {
+        let [service, replication, fault] = row.words();
+        RowReport {
+            row,
+            name: row.name(),
+            service,
+            replication,
+            fault,
+            measured: None,
+            verdict: RowVerdict::NotRun,
+            reasons: vec![why],
+            notes: Vec::new(),
+        }
+    }
+
+    pub(super) fn of(row: Row, measured: Measured) -> RowReport {
+        RowReport {
+            measured: Some(measured),
+            verdict: RowVerdict::Held,
+            reasons: Vec::new(),
+            ..RowReport::not_run(row, String::new())
+        }
+    }
+
+    /// Which row it is.
+    #[must_use]
+    pub fn row(&self) -> Row {
+        self.row
+    }
+
+    /// Records a broken promise.
+    pub fn broke(&mut self, sentence: String) {
+        self.verdict = RowVerdict::Broken;
+        self.reasons.push(sentence);
+    }
+
+    /// The texts under [`COLUMNS`].
+    #[must_use]
+    pub fn cells(&self) -> [String; 8] {
+        let share =
+            |some, all, is_allowed| format!("{some} of {all}{}", if is_allowed { "*" } else { "" });
+        let figure = |of: &dyn Fn(&Measured) -> String| {
+            self.measured.as_ref().map_or_else(|| "-".to_owned(), of)
+        };
+        let verdict = match self.verdict {
+            RowVerdict::Held => "held",
+            RowVerdict::Broken => "BROKEN",
+            RowVerdict::NotRun => "not run",
+        };
+        [
+            self.service.to_owned(),
+            self.replication.to_owned(),
+            self.fault.to_owned(),
+            figure(&|m| span(m.without_writes_us)),
+            figure(&|m| share(m.lost, m.acknowledged, m.may_lose)),
+            figure(&|m| share(m.stale_reads, m.reads, m.may_be_stale)),
+            figure(&|m| span(m.lag_p99_us)),
+            verdict.to_owned(),
+        ]
+    }
+}
+
+/// A time for people.
+pub(super) fn span(us: u64) -> String {
+    match us {
+        0 => String::from("0"),
+        1..10_000 => format!("{:.1} ms", us as f64 / 1e3),
+        10_000..1_000_000 => format!("{} ms", us / 1_000),
+        _ => format!("{:.1} s", us as f64 / 1e6),
+    }
+}
+
+/// The whole table.
+#[derive(Debug, Clone, Serialize)]
+pub struct Proof {
+    /// The program, the machine and the day, as a sentence.
+    pub setting: String,
+    /// Broken if a row is; else not run if a row is.
+    pub verdict: RowVerdict,
+    /// In the table's order.
+    pub rows: Vec<RowReport>,
+}
+
+impl Proof {
+    /// Orders the rows, and sums up their verdicts.
+    #[must_use]
+    pub fn new(setting: String, mut rows: Vec<RowReport>) -> Proof {
+        rows.sort_by_key(RowReport::row);
+        let verdict = [RowVerdict::Broken, RowVerdict::NotRun]
+            .into_iter()
+            .find(|verdict| rows.iter().any(|row| row.verdict == *verdict));
+        Proof {
+            setting,
+            verdict: verdict.unwrap_or(RowVerdict::Held),
+            rows,
+        }
+    }
+
+    /// The exit status of the command.
+    #[must_use]
+    pub fn exit_status(&self) -> u8 {
+        match self.verdict {
+            RowVerdict::Held => EXIT_KEPT,
+            RowVerdict::Broken => EXIT_BROKEN,
+            RowVerdict::NotRun => EXIT_NOT_RUN,
+        }
+    }
+
+    /// The verdict as a sentence.
+    #[must_use]
+    pub fn summary(&self) -> &'static str {
+        match self.verdict {
+            RowVerdict::Held => "Every promise held.",
+            RowVerdict::Broken => "A promise was BROKEN.",
+            RowVerdict::NotRun => "The proof is incomplete: not every row could be run.",
+        }
+    }
+
+    /// What stands below the table.
+    #[must_use]
+    pub fn footnotes(&self) -> Vec<String> {
+        let mut measured = self.rows.iter().filter_map(|row| row.measured);
+        let star = measured
+            .any(|m| m.may_lose || m.may_be_stale)
+            .then(|| String::from("* The service does not promise zero here."));
+        let sentences = self.rows.iter().flat_map(|row| {
+            let all = row.reasons.iter().chain(&row.notes);
+            all.map(|sentence| format!("{}: {sentence}", row.service))
+        });
+        star.into_iter().chain(sentences).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broken_row_outweighs_one_that_was_not_run() {
+        use RowVerdict::{Broken, Held, NotRun};
+        for (verdicts, status) in [
+            (&[Held, Held][..], 0),
+            (&[Held, Broken], 1),
+            (&[NotRun, Broken], 1),
+            (&[Held, NotRun], 2),
+        ] {
+            let row = |verdict: &RowVerdict| RowReport {
+                verdict: *verdict,
+                ..RowReport::not_run(Row::Aurora, String::new())
+            };
+            let proof = Proof::new(String::new(), verdicts.iter().map(row).collect());
+            assert_eq!(proof.exit_status(), status, "{verdicts:?}");
+        }
+    }
+
+    #[test]
+    fn times_have_a_unit_that_suits_them() {
+        let shown = [0, 420, 37_900, 2_460_000].map(span);
+        assert_eq!(shown, ["0", "0.4 ms", "37 ms", "2.5 s"]);
+    }
+}

@@ -1,0 +1,132 @@
+//! The rows of the table: a service in one form, under one fault.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::promise::{Loses, Promise, Writes};
+
+/// A row, in the table's order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Row {
+    /// A Multi-AZ instance, read through its endpoint.
+    MultiAz,
+    /// The same instance, read through a read replica.
+    ReadReplica,
+    /// An Aurora cluster, read through its writer.
+    Aurora,
+    /// The same cluster with three of its six copies.
+    AuroraThreeCopies,
+    /// The same cluster, read through its reader endpoint.
+    AuroraReader,
+    /// A table, read with `ConsistentRead`.
+    DynamoDbStrong,
+    /// The same table, read without it.
+    DynamoDbEventual,
+    /// A global table, written in each region and read in the other.
+    GlobalTable,
+    /// A Redis group whose writers wait for a replica.
+    RedisGroup,
+    /// The same group without `WAIT`, read through its reader endpoint.
+    RedisNoWait,
+    /// A Redis group with cluster mode.
+    RedisCluster,
+    /// Three nodes of Memcached.
+    Memcached,
+}
+
+impl Row {
+    /// All rows.
+    pub const ALL: [Row; 12] = [
+        Row::MultiAz,
+        Row::ReadReplica,
+        Row::Aurora,
+        Row::AuroraThreeCopies,
+        Row::AuroraReader,
+        Row::DynamoDbStrong,
+        Row::DynamoDbEventual,
+        Row::GlobalTable,
+        Row::RedisGroup,
+        Row::RedisNoWait,
+        Row::RedisCluster,
+        Row::Memcached,
+    ];
+
+    /// The word on the command line and in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Row::MultiAz => "multi-az",
+            Row::ReadReplica => "read-replica",
+            Row::Aurora => "aurora",
+            Row::AuroraThreeCopies => "aurora-three-copies",
+            Row::AuroraReader => "aurora-reader",
+            Row::DynamoDbStrong => "dynamodb-strong",
+            Row::DynamoDbEventual => "dynamodb-eventual",
+            Row::GlobalTable => "global-table",
+            Row::RedisGroup => "redis-group",
+            Row::RedisNoWait => "redis-no-wait",
+            Row::RedisCluster => "redis-cluster",
+            Row::Memcached => "memcached",
+        }
+    }
+
+    /// The service and its form, how it replicates, and the fault.
+    pub(super) fn words(self) -> [&'static str; 3] {
+        const VOLUME: &str = "4 of 6 copies";
+        const RAFT: &str = "Raft, 2 of 3";
+        const PRIMARY: &str = "primary's zone";
+        match self {
+            Row::MultiAz => ["RDS Multi-AZ", "synchronous", PRIMARY],
+            Row::ReadReplica => ["RDS read replica", "asynchronous", "source's zone"],
+            Row::Aurora => ["Aurora", VOLUME, "writer's zone"],
+            Row::AuroraThreeCopies => ["Aurora, 3 copies", VOLUME, "zone + 1 copy"],
+            Row::AuroraReader => ["Aurora reader", "shared volume", "writer's zone"],
+            Row::DynamoDbStrong => ["DynamoDB strong", RAFT, "leader's zone"],
+            Row::DynamoDbEventual => ["DynamoDB eventual", RAFT, "leader's zone"],
+            Row::GlobalTable => ["Global table", "asynchronous", "links cut"],
+            Row::RedisGroup => ["Redis group", "async + WAIT 1", PRIMARY],
+            Row::RedisNoWait => ["Redis, no WAIT", "asynchronous", PRIMARY],
+            Row::RedisCluster => ["Redis cluster", "async + WAIT 1", PRIMARY],
+            Row::Memcached => ["Memcached", "none", "a node's zone"],
+        }
+    }
+
+    /// What it promises. For Memcached, that is the promise of the nodes that the fault spares.
+    #[must_use]
+    pub fn promise(self) -> Promise {
+        match self {
+            Row::MultiAz
+            | Row::Aurora
+            | Row::DynamoDbStrong
+            | Row::RedisGroup
+            | Row::RedisCluster
+            | Row::Memcached => Promise::STRONG,
+            Row::ReadReplica | Row::AuroraReader | Row::DynamoDbEventual | Row::GlobalTable => {
+                Promise::EVENTUAL
+            }
+            Row::AuroraThreeCopies => Promise {
+                writes: Writes::Wait,
+                ..Promise::EVENTUAL
+            },
+            Row::RedisNoWait => Promise {
+                loses: Loses::Anything,
+                ..Promise::EVENTUAL
+            },
+        }
+    }
+}
+
+impl fmt::Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for Row {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Row, String> {
+        let found = Row::ALL.into_iter().find(|row| row.name() == name);
+        found.ok_or_else(|| format!("the rows are {}", Row::ALL.map(Row::name).join(", ")))
+    }
+}

@@ -1,0 +1,197 @@
+//! One fault, and the rows that share it.
+//!
+//! ```text
+//! undisturbed | strike | writes go on, or wait | mend | writes resume | recover | undisturbed | read back
+//! ```
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use super::judge::{Moments, judge};
+use super::probe::{Part, Probe};
+use super::promise::Writes;
+use super::report::RowReport;
+use super::row::Row;
+
+/// A service that acknowledges nothing for this long has broken its promise.
+const WRITES_WITHIN: Duration = Duration::from_secs(60);
+/// Writes must be seen to wait for longer than a failover takes.
+const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
+
+/// Rows whose clients are at work.
+pub struct Trial {
+    rows: Vec<(Row, Vec<Probe>)>,
+    phase: Duration,
+}
+
+impl Trial {
+    /// Starts the clients, and lets them work undisturbed for one `phase`.
+    ///
+    /// # Errors
+    /// When a part takes no writes even without a fault.
+    pub async fn begin(rows: Vec<(Row, Vec<Part>)>, phase: Duration) -> anyhow::Result<Trial> {
+        let start = |(row, parts): (Row, Vec<Part>)| {
+            (row, parts.into_iter().map(Probe::start).collect::<Vec<_>>())
+        };
+        let rows: Vec<_> = rows.into_iter().map(start).collect();
+        for (row, probes) in &rows {
+            for probe in probes {
+                let writes = probe.workload.acknowledged_since(0, WRITES_WITHIN).await;
+                ensure!(writes, "{row} took no write before the fault");
+            }
+        }
+        sleep(phase).await;
+        Ok(Trial { rows, phase })
+    }
+
+    /// Ends the clients of a row that the fault would miss.
+    pub fn leave_out(&mut self, row: Row) {
+        self.rows.retain(|(other, _)| *other != row);
+    }
+
+    /// `strike` injects the fault. `mend` brings back what writes need. `recover` waits until every copy is back.
+    ///
+    /// # Errors
+    /// When the fault cannot be injected or mended. A failed recovery is a broken promise.
+    pub async fn run(
+        mut self,
+        strike: impl Future<Output = anyhow::Result<()>>,
+        mend: impl Future<Output = anyhow::Result<()>>,
+        recover: impl Future<Output = anyhow::Result<()>>,
+    ) -> anyhow::Result<Vec<RowReport>> {
+        self.mark(|moments| &mut moments.strike_us);
+        strike.await?;
+        self.mark(|moments| &mut moments.down_us);
+        self.await_writes(|writes| writes == Writes::GoOn).await;
+        let waits = self.probes().any(|p| p.promise().writes == Writes::Wait);
+        let at_least = if waits { WAIT_FOR_MIN } else { Duration::ZERO };
+        sleep(self.phase.max(at_least)).await;
+        self.mark(|moments| &mut moments.mend_us);
+        mend.await?;
+        self.await_writes(|_| true).await;
+        self.mark(|moments| &mut moments.mended_us);
+        let recovered = recover.await;
+        sleep(self.phase).await;
+        self.mark(|moments| &mut moments.end_us);
+        let finish = async |(row, probes): (Row, Vec<Probe>)| {
+            let mut report = judge(row, &join_all(probes.into_iter().map(Probe::finish)).await);
+            if let Err(why) = &recovered {
+                report.broke(format!("The region did not recover: {why:#}"));
+            }
+            report
+        };
+        Ok(join_all(self.rows.into_iter().map(finish)).await)
+    }
+
+    fn probes(&self) -> impl Iterator<Item = &Probe> {
+        self.rows.iter().flat_map(|(_, probes)| probes)
+    }
+
+    fn mark(&mut self, moment: fn(&mut Moments) -> &mut u64) {
+        for probe in self.rows.iter_mut().flat_map(|(_, probes)| probes) {
+            *moment(&mut probe.moments) = probe.workload.now_us();
+        }
+    }
+
+    /// Gives these parts time to acknowledge a write. The judge sees in the history whether they did.
+    async fn await_writes(&self, is_due: fn(Writes) -> bool) {
+        let due = self.probes().filter(|p| is_due(p.promise().writes));
+        let workloads = due.map(|probe| &probe.workload);
+        join_all(workloads.map(|w| w.acknowledged_since(w.now_us(), WRITES_WITHIN))).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use quorate_oracle::WriteId;
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::{Boxed, Ledger, Readable, Reader, RowVerdict, Session, WriteEnd};
+
+    /// A store that shows each write after a delay.
+    #[derive(Clone, Default)]
+    struct Late {
+        delay: Duration,
+        rows: Arc<Mutex<Vec<(WriteId, Instant)>>>,
+    }
+
+    impl Late {
+        fn visible(&self) -> Vec<WriteId> {
+            let rows = self.rows.lock().unwrap();
+            let old = rows.iter().filter(|(_, at)| at.elapsed() >= self.delay);
+            old.map(|(id, _)| *id).collect()
+        }
+    }
+
+    impl Session for Late {
+        fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+            self.rows.lock().unwrap().push((id, Instant::now()));
+            Box::pin(async { WriteEnd::acknowledged() })
+        }
+    }
+
+    impl Reader for Late {
+        fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+            Box::pin(async move { Ok(self.visible().contains(&id)) })
+        }
+    }
+
+    impl Ledger for Late {
+        fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
+            Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn Session>) })
+        }
+
+        fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+            Box::pin(async { Ok(self.visible()) })
+        }
+    }
+
+    impl Readable for Late {
+        fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
+            Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn Reader>) })
+        }
+    }
+
+    /// A trial whose fault empties the store, or does nothing.
+    async fn tried(row: Row, delay_ms: u64, empties: bool) -> RowReport {
+        let store = Late {
+            delay: Duration::from_millis(delay_ms),
+            ..Late::default()
+        };
+        let rows = vec![(row, vec![Part::new("it", store.clone(), row.promise())])];
+        let trial = Trial::begin(rows, Duration::from_secs(1)).await.unwrap();
+        let strike = async {
+            store.rows.lock().unwrap().retain(|_| !empties);
+            Ok(())
+        };
+        let reports = trial.run(strike, async { Ok(()) }, async { Ok(()) });
+        reports.await.unwrap().remove(0)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn readers_measure_the_lag_of_a_late_copy() {
+        let report = tried(Row::ReadReplica, 300, false).await;
+        assert_eq!(report.verdict, RowVerdict::Held, "{report:?}");
+        let measured = report.measured.unwrap();
+        assert!(measured.reads > 30 && measured.stale_reads == measured.reads);
+        assert!((300_000..450_000).contains(&measured.lag_p99_us));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn clients_notice_a_store_that_lags_or_forgets() {
+        for (delay_ms, empties, verdict) in [
+            (0, false, RowVerdict::Held),
+            (5, false, RowVerdict::Broken),
+            (0, true, RowVerdict::Broken),
+        ] {
+            let report = tried(Row::MultiAz, delay_ms, empties).await;
+            assert_eq!(report.verdict, verdict, "{report:?}");
+        }
+    }
+}
