@@ -4,6 +4,7 @@ mod drill;
 mod engine;
 mod host;
 mod link;
+mod prove;
 mod region;
 
 use std::path::PathBuf;
@@ -24,6 +25,7 @@ pub(crate) use drill::{
 pub(crate) use engine::{AddArgs, AddedName, EngineArgs, EngineCommand, EngineOptions};
 pub(crate) use host::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
 pub(crate) use link::{LinkCommand, LinkEnds};
+pub(crate) use prove::ProveArgs;
 pub(crate) use region::{OfficeOptions, ProcessOption, RegionArgs, RegionCommand};
 
 /// AWS's database services on your own machines, with the replication done for real.
@@ -73,6 +75,8 @@ enum Command {
     Link(LinkCommand),
     /// Break a live region under load and give a verdict
     Drill(DrillArgs),
+    /// Break each service in temporary regions, and print a table of what its clients measured
+    Prove(ProveArgs),
     /// Show the logs of a node, or of the engines of an instance, a cluster or a cache
     Logs(LogsArgs),
     /// Show each database's restorable times and its last trial restore
@@ -407,6 +411,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Zone(args) => commands::zone(args).await?,
         Command::Link(command) => commands::link(command).await?,
         Command::Drill(args) => return commands::drill(args).await,
+        Command::Prove(args) => return Ok(commands::prove(args).await),
         Command::Logs(args) => commands::logs(args).await?,
         Command::Backups(args) => commands::show_backups(args).await?,
         Command::Engine(args) => commands::engine(args).await?,

@@ -29,6 +29,7 @@ mod open_files;
 mod patience;
 mod priority;
 mod processes;
+mod prove;
 mod region_setup;
 mod shutdown;
 mod status;

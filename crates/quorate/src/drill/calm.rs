@@ -9,16 +9,14 @@ use anyhow::{Context, bail, ensure};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
 
 use quorate_base::ZoneName;
-use quorate_control::{Record, Stored};
 use quorate_drills::{
-    Boxed, CalmDatabase, CalmRegion, CalmResource, DatabaseTarget, DrillEngine, DrillInstance,
-    DrillRegion, DrillTable, Reply,
+    Boxed, CalmDatabase, CalmRegion, CalmResource, DrillEngine, DrillInstance, DrillRegion,
+    DrillTable, Reply,
 };
 use quorate_elasticache::model::Cache;
-use quorate_rds::clusters::model::{Cluster, ClusterStatus};
+use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, Status};
 
 use crate::config::Config;
@@ -26,11 +24,8 @@ use crate::drill::{LiveRegion, LiveTable};
 use crate::layout::Layout;
 use crate::up::{ZoneAction, ask_control};
 
-/// How long the resources may take to be available.
-const READY_WITHIN: Duration = Duration::from_secs(180);
 /// Longest wait for an answer: above any failover.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
 const SET: &[u8] = b"*3\r\n$3\r\nSET\r\n$5\r\ndrill\r\n$1\r\n1\r\n";
 
 /// The region of the drill, with what was made in it.
@@ -59,10 +54,10 @@ impl LiveResources {
 
     /// Makes a cache beside them, and a cluster of two where the host can, and waits until all are available.
     pub(crate) async fn make(&self) -> anyhow::Result<Vec<Arc<dyn CalmResource>>> {
-        let cluster = self.make_cluster().await;
+        let cluster = self.region.create_cluster(&self.cluster(), 2).await;
         let cache = self.make_cache().await?;
         let is_ready = |i: &Instance| i.status == Status::Available && i.topology.in_sync;
-        self.ready(&self.instance.id, is_ready).await?;
+        self.region.ready(&self.instance.id, is_ready).await?;
         let target = &self.instance.target;
         let mut resources: Vec<Arc<dyn CalmResource>> = vec![
             Arc::new(CalmDatabase::prepare("instance", target.clone()).await?),
@@ -74,18 +69,8 @@ impl LiveResources {
         ];
         match cluster {
             Ok(()) => {
-                let is_ready = |c: &Cluster| {
-                    let mut members = c.members.values();
-                    c.status == ClusterStatus::Available
-                        && members.all(|member| member.status == Status::Available)
-                };
-                let cluster = self.ready(&self.cluster(), is_ready).await?.record;
-                let at = self.region.at(cluster.endpoints.writer);
-                let target = DatabaseTarget {
-                    host: at.ip().to_string(),
-                    port: at.port(),
-                    ..target.clone()
-                };
+                let cluster = self.region.ready_cluster(&self.cluster()).await?;
+                let target = self.region.target(cluster.endpoints.writer);
                 resources.push(Arc::new(CalmDatabase::prepare("cluster", target).await?));
             }
             Err(why) => tracing::warn!("the drill goes without a cluster: {why:#}"),
@@ -101,66 +86,15 @@ impl LiveResources {
         format!("{}-r", self.instance.id)
     }
 
-    async fn make_cluster(&self) -> anyhow::Result<()> {
-        let id = self.cluster();
-        let target = [
-            ("DBClusterIdentifier", id.as_str()),
-            ("Engine", "aurora-postgresql"),
-        ];
-        let master = self.region.master();
-        let api = self.region.api();
-        api.rds(
-            "CreateDBCluster",
-            &[&target[..], &master[..], &[("DatabaseName", "drill")]].concat(),
-        )
-        .await?;
-        for member in ["1", "2"] {
-            let name = format!("{id}-{member}");
-            let more = [
-                ("DBInstanceIdentifier", name.as_str()),
-                ("DBInstanceClass", "db.t3.medium"),
-            ];
-            api.rds("CreateDBInstance", &[&target[..], &more[..]].concat())
-                .await?;
-        }
-        Ok(())
-    }
-
     async fn make_cache(&self) -> anyhow::Result<SocketAddr> {
         let id = self.cache();
-        let group = [
-            ("ReplicationGroupId", id.as_str()),
-            ("ReplicationGroupDescription", "drill"),
-            ("Engine", "redis"),
-            ("CacheNodeType", "cache.t3.micro"),
-            ("NumCacheClusters", "3"),
-            ("AutomaticFailoverEnabled", "true"),
-        ];
         self.region
-            .api()
-            .caches("CreateReplicationGroup", &group)
+            .create_group(&id, &[("NumCacheClusters", "3")])
             .await?;
         let available =
             |cache: &Cache| cache.status == quorate_elasticache::model::Status::Available;
-        let cache = self.ready(&id, available).await?.record;
+        let cache = self.region.ready(&id, available).await?;
         Ok(self.region.at(cache.endpoint))
-    }
-
-    /// The record, once it is as it should be.
-    async fn ready<R: Record>(
-        &self,
-        id: &str,
-        is_ready: impl Fn(&R) -> bool,
-    ) -> anyhow::Result<Stored<R>> {
-        let deadline = Instant::now() + READY_WITHIN;
-        loop {
-            let stored = self.region.catalog().read::<R>(id).await?;
-            if let Some(stored) = stored.filter(|stored| is_ready(&stored.record)) {
-                return Ok(stored);
-            }
-            ensure!(Instant::now() < deadline, "{id} was not available in time");
-            tokio::time::sleep(LOOK_EVERY).await;
-        }
     }
 
     /// Removes everything again. What is not there, or stays, is told.

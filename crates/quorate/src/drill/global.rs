@@ -1,5 +1,7 @@
 //! A global table over all regions that run on a data folder.
 
+use std::sync::Arc;
+
 use anyhow::{Context, ensure};
 
 use quorate_drills::{DrillGlobalTable, DrillTable, Reply};
@@ -12,7 +14,7 @@ use crate::links;
 
 pub(crate) struct LiveGlobalTable {
     regions: Vec<GatewayRegion>,
-    replicas: Vec<LiveTable>,
+    replicas: Vec<Arc<LiveTable>>,
 }
 
 impl LiveGlobalTable {
@@ -29,7 +31,7 @@ impl LiveGlobalTable {
         let (name, mut regions, mut replicas) = (LiveTable::fresh_name(), Vec::new(), Vec::new());
         for region in &names {
             regions.push(GatewayRegion::follow(layout, region)?);
-            replicas.push(LiveTable::named(layout, region.clone(), name.clone())?);
+            replicas.push(LiveTable::named(layout, region.clone(), name.clone())?.into());
         }
         let table = LiveGlobalTable { regions, replicas };
         table.set_cut(false).await?;
@@ -38,6 +40,11 @@ impl LiveGlobalTable {
             table.replicas[0].update_replica("Create", region).await?;
         }
         Ok(table)
+    }
+
+    /// The table in each region.
+    pub(crate) fn replicas(&self) -> &[Arc<LiveTable>] {
+        &self.replicas
     }
 
     /// Ends all cuts, and removes the table everywhere.

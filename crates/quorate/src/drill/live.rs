@@ -1,24 +1,31 @@
 //! A running region as a drill sees it.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use rand::Rng;
+use tokio::time::Instant;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, EndpointAddress};
+use quorate_control::{Catalog, EndpointAddress, Record};
 use quorate_drills::{
     Boxed, DatabaseTarget, DrillEngine, DrillEvent, DrillInstance, DrillRegion, InstanceState,
 };
-use quorate_rds::model::{Event, Instance};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus};
+use quorate_rds::model::{Event, Instance, Status};
 
 use crate::client::ApiClient;
 use crate::config::Config;
 use crate::gateway::GatewayRegion;
 use crate::layout::Layout;
+use crate::status::{RegionStatus, region_status};
 
 const MASTER: &str = "drill";
 const DATABASE: &str = "drill";
+/// How long a resource may take to be available.
+const READY_WITHIN: Duration = Duration::from_secs(180);
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// A region that runs on a data folder, and the instance that a drill makes in it.
 pub(crate) struct LiveRegion {
@@ -66,12 +73,97 @@ impl LiveRegion {
         endpoint.on(self.endpoint_address)
     }
 
-    /// The master user of what the drill makes.
-    pub(crate) fn master(&self) -> [(&str, &str); 2] {
-        [
+    /// The identifier of the drill's instance.
+    pub(crate) fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// The region at this moment, with its tables.
+    pub(crate) async fn status(&self) -> anyhow::Result<RegionStatus> {
+        let region = &self.region;
+        region_status(region.name(), &region.remote, Some(&region.surveyor())).await
+    }
+
+    /// How the master user reaches a database that the drill made.
+    pub(crate) fn target(&self, endpoint: EndpointAddress) -> DatabaseTarget {
+        let endpoint = self.at(endpoint);
+        DatabaseTarget {
+            host: endpoint.ip().to_string(),
+            port: endpoint.port(),
+            database: DATABASE.to_owned(),
+            user: MASTER.to_owned(),
+            password: self.password.clone(),
+            ca_pem: self.region.identity.root_pem().to_owned(),
+        }
+    }
+
+    /// Asks for an Aurora cluster whose members are called `ID-1`, `ID-2` and so on.
+    pub(crate) async fn create_cluster(&self, id: &str, members: u32) -> anyhow::Result<()> {
+        let cluster = [("DBClusterIdentifier", id), ("Engine", "aurora-postgresql")];
+        let database = [
             ("MasterUsername", MASTER),
             ("MasterUserPassword", &self.password),
-        ]
+            ("DatabaseName", DATABASE),
+        ];
+        self.api
+            .rds("CreateDBCluster", &[&cluster[..], &database].concat())
+            .await?;
+        for number in 1..=members {
+            let name = format!("{id}-{number}");
+            let member = [
+                ("DBInstanceIdentifier", name.as_str()),
+                ("DBInstanceClass", "db.t3.medium"),
+            ];
+            self.api
+                .rds("CreateDBInstance", &[cluster, member].concat())
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Asks for a Redis group with automatic failover; `shape` says how many members it has.
+    pub(crate) async fn create_group(
+        &self,
+        id: &str,
+        shape: &[(&str, &str)],
+    ) -> anyhow::Result<()> {
+        let group = [
+            ("ReplicationGroupId", id),
+            ("ReplicationGroupDescription", "drill"),
+            ("Engine", "redis"),
+            ("CacheNodeType", "cache.t3.micro"),
+            ("AutomaticFailoverEnabled", "true"),
+        ];
+        self.api
+            .caches("CreateReplicationGroup", &[&group[..], shape].concat())
+            .await
+    }
+
+    /// The record, once it is as it should be.
+    pub(crate) async fn ready<R: Record>(
+        &self,
+        id: &str,
+        is_ready: impl Fn(&R) -> bool,
+    ) -> anyhow::Result<R> {
+        let deadline = Instant::now() + READY_WITHIN;
+        loop {
+            let stored = self.catalog().read::<R>(id).await?;
+            if let Some(stored) = stored.filter(|stored| is_ready(&stored.record)) {
+                return Ok(stored.record);
+            }
+            ensure!(Instant::now() < deadline, "{id} was not available in time");
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// The cluster, once it and all its members are available.
+    pub(crate) async fn ready_cluster(&self, id: &str) -> anyhow::Result<Cluster> {
+        let is_ready = |cluster: &Cluster| {
+            let mut members = cluster.members.values();
+            cluster.status == ClusterStatus::Available
+                && members.all(|member| member.status == Status::Available)
+        };
+        self.ready(id, is_ready).await
     }
 
     async fn create(&self) -> anyhow::Result<DrillInstance> {
@@ -93,18 +185,10 @@ impl LiveRegion {
             .read::<Instance>(&self.id)
             .await?;
         let instance = stored.context("the instance is not in the catalog")?.record;
-        let endpoint = instance.endpoint.on(self.endpoint_address);
         Ok(DrillInstance {
             id: self.id.clone(),
             engine: self.engine,
-            target: DatabaseTarget {
-                host: endpoint.ip().to_string(),
-                port: endpoint.port(),
-                database: DATABASE.to_owned(),
-                user: MASTER.to_owned(),
-                password: self.password.clone(),
-                ca_pem: self.region.identity.root_pem().to_owned(),
-            },
+            target: self.target(instance.endpoint),
         })
     }
 

@@ -8,6 +8,7 @@ mod live;
 mod noise;
 mod own;
 mod table;
+mod table_ledger;
 
 pub(crate) use calm::LiveResources;
 pub(crate) use faults::ZoneFaults;
@@ -16,3 +17,4 @@ pub(crate) use live::LiveRegion;
 pub(crate) use noise::Noise;
 pub(crate) use own::OwnRegion;
 pub(crate) use table::LiveTable;
+pub(crate) use table_ledger::TableLedger;

@@ -1,6 +1,6 @@
 //! A region of a drill's own: made for it, and removed after it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -24,6 +24,15 @@ pub(crate) struct OwnRegion {
 impl OwnRegion {
     /// Starts regions on a new folder and waits until they serve.
     pub(crate) async fn start(regions: &[&str]) -> anyhow::Result<OwnRegion> {
+        OwnRegion::start_with(regions, 1, None).await
+    }
+
+    /// The same with so many nodes in each zone, and a configuration file.
+    pub(crate) async fn start_with(
+        regions: &[&str],
+        nodes_per_zone: u32,
+        config: Option<&Path>,
+    ) -> anyhow::Result<OwnRegion> {
         let name = format!("quorate-drill-{:08x}", rand::rng().random::<u32>());
         // Not below a home folder: the account that engines run as could not reach it.
         let folder = std::env::temp_dir().join(name);
@@ -33,6 +42,8 @@ impl OwnRegion {
             .args(["up", "--passing", "--api", "127.0.0.1:0", "--data"])
             .arg(&folder)
             .args(regions.iter().flat_map(|region| ["--region", region]))
+            .args(["--nodes-per-zone", &nodes_per_zone.to_string()])
+            .args(config.iter().flat_map(|file| [Path::new("--config"), file]))
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -40,7 +51,14 @@ impl OwnRegion {
             .spawn()?;
         let mut own = OwnRegion { folder, up };
         let serves = tokio::time::timeout(START_TIMEOUT, own.serves()).await;
-        serves.context("the region does not start")??;
+        if let Err(why) = serves.context("the region does not start").flatten() {
+            // An `up` that failed leaves its folder. The error has its log.
+            if own.up.try_wait()?.is_some() {
+                let removed = std::fs::remove_dir_all(&own.folder);
+                removed.with_context(|| format!("{why:#}; {} is left", own.folder.display()))?;
+            }
+            return Err(why);
+        }
         Ok(own)
     }
 

@@ -63,6 +63,10 @@ impl LiveTable {
         })
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// One call; the status and the answer's body.
     async fn call(
         &self,

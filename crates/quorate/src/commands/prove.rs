@@ -1,0 +1,171 @@
+//! `prove`: break each service under load, and print what clients measured.
+
+use std::fs::OpenOptions;
+use std::io::{IsTerminal, Write};
+use std::path::Path;
+use std::process::{Command, ExitCode, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use comfy_table::Table;
+use comfy_table::presets::NOTHING;
+
+use quorate_drills::{COLUMNS, EXIT_NOT_RUN, Proof, Row};
+
+use crate::cli::ProveArgs;
+use crate::config::Config;
+use crate::prove::Prover;
+use crate::shutdown;
+use crate::table::{print_json, say};
+
+/// The width of the table where no terminal says otherwise.
+const WIDTH: usize = 120;
+/// So many columns have words, and the others figures.
+const WORDY: usize = 3;
+
+/// Runs the proof. Its exit status: 0 when every promise held, 1 when one broke, 2 when a row could not be run.
+pub(crate) async fn prove(args: ProveArgs) -> ExitCode {
+    ExitCode::from(run(&args).await.unwrap_or_else(|why| {
+        complain(&why);
+        EXIT_NOT_RUN
+    }))
+}
+
+fn complain(why: &anyhow::Error) {
+    let _ = writeln!(std::io::stderr(), "quorate: {why:#}");
+}
+
+async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
+    let config = Config::load(args.config.as_deref())?;
+    ensure!(
+        config.archive.is_none(),
+        "the temporary regions would leave their backups in your archive: use a configuration without `archive`"
+    );
+    if let Some(page) = &args.html {
+        // An earlier page stays as it is until there is a new one.
+        let opened = OpenOptions::new().create(true).append(true).open(page);
+        opened.with_context(|| cannot_write(page))?;
+    }
+    let is_wanted = |row: &Row| args.only.is_empty() || args.only.contains(row);
+    let rows: Vec<Row> = Row::ALL.into_iter().filter(is_wanted).collect();
+    let phase = Duration::from_secs(args.seconds);
+    let mut prover = Prover::new(config, args.config.clone(), phase, shutdown::on_signals()?);
+    let removed = prover.run(&rows).await;
+    let proof = Proof::new(setting(args.seconds)?, prover.into_reports());
+    if args.json {
+        print_json(&proof)?;
+    } else {
+        say(&text(&proof, width()));
+    }
+    let saved = args.html.as_deref().map_or(Ok(()), |page| {
+        std::fs::write(page, proof.html()).with_context(|| cannot_write(page))
+    });
+    let mut status = proof.exit_status();
+    for why in [removed, saved].into_iter().filter_map(Result::err) {
+        complain(&why);
+        // A broken promise keeps its status.
+        status = if status == 0 { EXIT_NOT_RUN } else { status };
+    }
+    Ok(status)
+}
+
+fn cannot_write(page: &Path) -> String {
+    format!("cannot write the page {}", page.display())
+}
+
+fn setting(seconds: u64) -> anyhow::Result<String> {
+    let is_debug = cfg!(debug_assertions);
+    Ok(format!(
+        "Quorate {}{} ran on {} processors on {}, with phases of {seconds} s.",
+        env!("CARGO_PKG_VERSION"),
+        if is_debug { " (a debug build)" } else { "" },
+        std::thread::available_parallelism()?,
+        jiff::Timestamp::now().strftime("%Y-%m-%d at %H:%M UTC"),
+    ))
+}
+
+/// The terminal's width. `stty` asks for it, because the call itself needs unsafe code.
+fn width() -> usize {
+    let of_terminal = || {
+        std::io::stdout().is_terminal().then_some(())?;
+        let mut stty = Command::new("stty");
+        let size = stty.arg("size").stdin(Stdio::inherit()).output().ok()?;
+        let size = String::from_utf8(size.stdout).ok()?;
+        Some(size.split_whitespace().nth(1)?.to_owned())
+    };
+    let columns = std::env::var("COLUMNS").ok().or_else(of_terminal);
+    let columns = columns.and_then(|columns| columns.parse().ok());
+    columns.filter(|columns| *columns > 0).unwrap_or(WIDTH)
+}
+
+/// The table and its notes.
+fn text(proof: &Proof, width: usize) -> String {
+    let wide = table(proof, 1);
+    let fits = wide.lines().all(|line| line.len() <= width);
+    let table = if fits { wide } else { table(proof, WORDY) };
+    let mut lines = vec![String::new(), table, String::new()];
+    lines.extend(proof.footnotes());
+    lines.extend([proof.setting.clone(), proof.summary().to_owned()]);
+    lines.join("\n")
+}
+
+/// The first `stacked` columns stand below each other in one. Headings of figures take a line for each word.
+fn table(proof: &Proof, stacked: usize) -> String {
+    let stack = |cells: &[String]| {
+        let (first, rest) = cells.split_at(stacked);
+        [&[first.join("\n  ")], rest].concat()
+    };
+    let mut headings = COLUMNS.map(str::to_owned);
+    for heading in &mut headings[WORDY..] {
+        *heading = heading.replace(' ', "\n");
+    }
+    let mut table = Table::new();
+    table
+        .load_preset(NOTHING)
+        .set_header(stack(&headings))
+        .add_rows(proof.rows.iter().map(|row| stack(&row.cells())));
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    table.trim_fmt()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_drills::{Measured, RowReport};
+
+    use super::*;
+
+    #[test]
+    fn the_table_fits_wide_and_narrow_terminals_with_all_its_cells() {
+        let measured = |row| {
+            let mut report = RowReport::not_run(row, String::new());
+            report.measured = Some(Measured {
+                without_writes_us: 12_300_000,
+                acknowledged: 12_000,
+                lost: 600,
+                may_lose: true,
+                reads: 1_200,
+                stale_reads: 600,
+                may_be_stale: true,
+                lag_p99_us: 12_300_000,
+                lag_max_us: 12_300_000,
+            });
+            report
+        };
+        let proof = Proof::new(String::new(), Row::ALL.map(measured).into());
+        for (width, is_one_line) in [(120, true), (80, false)] {
+            let text = text(&proof, width);
+            assert!(text.lines().all(|line| line.len() <= width), "{text}");
+            assert!(
+                proof
+                    .rows
+                    .iter()
+                    .flat_map(RowReport::cells)
+                    .all(|cell| text.contains(&cell))
+            );
+            let first = text.lines().find(|line| line.starts_with("RDS Multi-AZ"));
+            assert_eq!(first.unwrap().contains("synchronous"), is_one_line);
+        }
+    }
+}

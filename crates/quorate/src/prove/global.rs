@@ -1,0 +1,61 @@
+//! The row of global tables: each region writes, the other one reads, and the links between them are cut and healed.
+
+use anyhow::Context;
+
+use quorate_drills::{
+    DrillGlobalTable, Freshness, GlobalDrill, GlobalVerdict, Part, Row, RowReport, Trial,
+    run_global,
+};
+
+use super::Prover;
+use super::stage::Stage;
+use crate::drill::{LiveGlobalTable, TableLedger};
+
+/// Reports on the row. The regions are two.
+pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
+    let row = Row::GlobalTable;
+    let table = LiveGlobalTable::create(&stage.layout).await?;
+    prover.tell("cutting the links while both regions write the same items");
+    let drill = GlobalDrill {
+        clients: 2,
+        cut: prover.phase,
+    };
+    // The drill comes first, because it needs an empty table.
+    let conflicts = run_global(&table, drill, &|_, _| {}).await?;
+    prover.tell(&format!("clients write: {row}"));
+    let replicas = table.replicas();
+    let pairs = replicas.iter().zip(replicas.iter().rev());
+    let parts = pairs.zip(table.regions()).map(|((writes, reads), name)| {
+        let ledger = TableLedger::new(writes, reads, Freshness::Eventual);
+        Part::new(&name, ledger, row.promise())
+    });
+    let trial = Trial::begin(vec![(row, parts.collect())], prover.phase).await?;
+    let set_cut = async |is_cut, line| {
+        prover.tell(line);
+        table.set_cut(is_cut).await
+    };
+    let strike = set_cut(true, "cutting the links");
+    let mend = set_cut(false, "healing the links");
+    let mut reports = trial.run(strike, mend, stage.whole()).await?;
+    add_conflicts(reports.first_mut().context("no report")?, &conflicts);
+    prover.report(reports);
+    Ok(())
+}
+
+fn add_conflicts(report: &mut RowReport, conflicts: &GlobalVerdict) {
+    let met = &conflicts.convergence;
+    match conflicts.agreed_after_ms {
+        Some(ms) => report.notes.push(format!(
+            "The lag includes the cut. In another cut both regions wrote the same {} items. They agreed on the latest writes {ms} ms after it.",
+            met.winners.len()
+        )),
+        None => report.broke(format!(
+            "After a cut the regions differ on {} items, and an older write won on {}.",
+            met.differing.len(),
+            met.outdated.len()
+        )),
+    }
+    for (region, _) in conflicts.written.iter().filter(|(_, count)| **count == 0) {
+        report.broke(format!("{region} acknowledged no write during a cut."));
+    }
+}

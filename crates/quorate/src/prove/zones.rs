@@ -1,0 +1,151 @@
+//! The rows whose fault is the death of a zone. Rows that are led from the same zone share one trial.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, ensure};
+
+use quorate_base::ZoneName;
+use quorate_drills::{Row, Trial};
+
+use super::Prover;
+use super::service::{Service, add_replica, parts};
+use super::stage::Stage;
+
+/// Three zones need three trials. More are needed only if leaders move by themselves.
+const TRIALS_MAX: usize = 6;
+
+/// Makes the resources of these rows, and reports on each row.
+pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow::Result<()> {
+    create(prover, stage, rows).await;
+    stage.whole().await?;
+    let mut plain = rows.to_vec();
+    plain.retain(|row| *row != Row::AuroraThreeCopies);
+    // Services with one leader choose the zone first: the others are led from every zone.
+    plain.sort_by_key(|row| Service::of(*row));
+    for _ in 0..TRIALS_MAX {
+        let open = prover.open(&plain);
+        let Some(first) = open.first() else { break };
+        let zone = leading_zones(stage, *first).await?.pop();
+        let zone = zone.with_context(|| format!("no zone leads {first}"))?;
+        let hit = led_from(stage, &open, &zone).await?;
+        if let Err(why) = lose_zone(prover, stage, &hit, &zone).await {
+            prover.give_up(&hit, &why);
+            stage.revive().await?;
+        }
+    }
+    if prover.open(rows).contains(&Row::AuroraThreeCopies) {
+        lose_zone_and_copy(prover, stage).await?;
+    }
+    ensure!(
+        prover.open(rows).is_empty(),
+        "its leader moved away before each fault"
+    );
+    Ok(())
+}
+
+/// Makes all resources side by side. One that fails costs only its own rows.
+async fn create(prover: &Prover, stage: &Stage, rows: &[Row]) {
+    prover.tell("creating the resources");
+    let services = || -> BTreeSet<Service> {
+        let open = prover.open(rows).into_iter();
+        open.filter_map(Service::of).collect()
+    };
+    let note = |service, made: anyhow::Result<()>| {
+        if let Err(why) = made {
+            let mut its = rows.to_vec();
+            its.retain(|row| Service::of(*row) == Some(service));
+            prover.give_up(&its, &why);
+        }
+    };
+    for service in services() {
+        note(service, service.create(stage).await);
+    }
+    for service in services() {
+        note(service, service.available(stage).await);
+        if service == Service::Instance
+            && prover.open(rows).contains(&Row::ReadReplica)
+            && let Err(why) = add_replica(stage).await
+        {
+            prover.give_up(&[Row::ReadReplica], &why);
+        }
+    }
+}
+
+async fn leading_zones(stage: &Stage, row: Row) -> anyhow::Result<Vec<ZoneName>> {
+    let service = Service::of(row).context("the row needs several regions")?;
+    service.leading_zones(stage).await
+}
+
+/// Those of the rows that the zone's death hits.
+async fn led_from(stage: &Stage, rows: &[Row], zone: &ZoneName) -> anyhow::Result<Vec<Row>> {
+    let mut hit = Vec::new();
+    for row in rows {
+        if leading_zones(stage, *row).await?.contains(zone) {
+            hit.push(*row);
+        }
+    }
+    Ok(hit)
+}
+
+async fn lose_zone(
+    prover: &Prover,
+    stage: &Stage,
+    rows: &[Row],
+    zone: &ZoneName,
+) -> anyhow::Result<()> {
+    let names: Vec<_> = rows.iter().map(|row| row.name()).collect();
+    prover.tell(&format!("clients write: {}", names.join(", ")));
+    let mut probed = Vec::new();
+    for row in rows {
+        probed.push((*row, parts(stage, *row, zone).await?));
+    }
+    let mut trial = Trial::begin(probed, prover.phase).await?;
+    // A fault that misses the leader proves nothing. Such a row stays open for another trial.
+    let hit = led_from(stage, rows, zone).await?;
+    for row in rows.iter().filter(|row| !hit.contains(row)) {
+        trial.leave_out(*row);
+    }
+    let strike = async {
+        prover.tell(&format!("killing {zone}"));
+        stage.kill_zone(zone).await
+    };
+    let mend = async {
+        prover.tell(&format!("starting {zone} again"));
+        stage.start_zone(zone).await
+    };
+    prover.report(trial.run(strike, mend, stage.whole()).await?);
+    Ok(())
+}
+
+/// Kills the zone of Aurora's writer and one more node, which leaves three copies of six. The node returns first.
+async fn lose_zone_and_copy(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
+    let row = Row::AuroraThreeCopies;
+    let zone = leading_zones(stage, row).await?.pop();
+    let zone = zone.context("the cluster has no writer")?;
+    let members = Service::Aurora.members(stage).await?;
+    // A second voter would take the catalog's quorum too. A node without a reader is preferred.
+    let nodes = stage.region.status().await?.nodes.into_iter();
+    let node = nodes
+        .filter(|node| node.zone != zone && !node.voter)
+        .min_by_key(|node| members.iter().any(|m| m.node.as_ref() == Some(&node.node)))
+        .context("no zone has a second node")?;
+    prover.tell(&format!("clients write: {row}"));
+    let probed = vec![(row, parts(stage, row, &zone).await?)];
+    let trial = Trial::begin(probed, prover.phase).await?;
+    let strike = async {
+        prover.tell(&format!("killing {} and {zone}", node.node));
+        // In this order the writer is missed only when too few copies are left, so no reader is promoted in vain.
+        stage.kill_node(&node.node).await?;
+        stage.kill_zone(&zone).await
+    };
+    let mend = async {
+        prover.tell(&format!("starting {} again", node.node));
+        stage.start_zone(&node.zone).await
+    };
+    let recover = async {
+        prover.tell(&format!("starting {zone} again"));
+        stage.revive().await
+    };
+    prover.report(trial.run(strike, mend, recover).await?);
+    Ok(())
+}
