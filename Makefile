@@ -60,7 +60,7 @@ test-all: install applications previous ## The same with the long tests: before 
 install:
 	@scripts/install test
 
-lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, eslint, tsc, shellcheck, the repository's own rules.
+lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, mypy, eslint, tsc, shellcheck, the repository's own rules.
 
 # Applications that some tests build: it takes minutes, which their time limits do not allow for.
 applications:
@@ -87,6 +87,7 @@ tidy: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	cargo xtask tidy
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py
 	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging)
 
