@@ -77,6 +77,7 @@ def terraform(region, tmp_path_factory):
     return terraform_in(tmp_path_factory.mktemp("terraform"), region, APPLY_S)
 
 
+@pytest.mark.timeout(4 * APPLY_S)
 def test_a_table_is_made_changed_and_destroyed(region, terraform):
     """Every plan after an apply is empty: what the API answers is what was asked for."""
     api = dynamodb(region)
