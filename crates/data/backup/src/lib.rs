@@ -13,5 +13,5 @@ pub use chain::{
 pub use piece::{PIECE_BYTES_MAX, PieceError, PieceHeader, PieceReader, Slice, write_piece};
 pub use retention::{
     BASE_AGE_MAX_MS, BASE_PAUSE_MS, Base, Expired, Restorable, RestorePlan, Unrestorable,
-    decide_expiry, decide_restore, is_base_due, restorable,
+    decide_expiry, decide_restore, is_base_due, restorable, retention_start,
 };

@@ -1,6 +1,7 @@
 //! Which bases are taken, what can be restored from them and their log, and what may go.
 //!
-//! A moment can be restored when the chain of log that it lies in has a base before it.
+//! A moment can be restored when the chain of log that it lies in has a base before it. Retention counts back from the last such
+//! moment, so a database that was switched off keeps what it had until something newer can be restored.
 
 use std::collections::BTreeSet;
 
@@ -69,7 +70,7 @@ pub fn restorable<P: Copy + Default + Ord>(
     retention_days: u32,
     now: UnixMillis,
 ) -> Vec<Restorable> {
-    let horizon = horizon(retention_days, now);
+    let horizon = horizon(retention_days, retention_start(chains, bases, now));
     let stretch = |chain: &LogChain<P>| {
         let first = of_chain(chain, bases).map(|base| base.at).min()?;
         let earliest = first.max(horizon);
@@ -79,6 +80,23 @@ pub fn restorable<P: Copy + Default + Ord>(
         })
     };
     chains.iter().filter_map(stretch).collect()
+}
+
+/// The moment from which retention counts back: the last one that can be restored, or else that of the newest base.
+#[must_use]
+pub fn retention_start<P: Copy + Default + Ord>(
+    chains: &[LogChain<P>],
+    bases: &[Base<P>],
+    now: UnixMillis,
+) -> UnixMillis {
+    let has_base = |chain: &&LogChain<P>| of_chain(chain, bases).any(|base| base.at <= chain.until);
+    let last = chains
+        .iter()
+        .filter(has_base)
+        .map(|chain| chain.until)
+        .max();
+    let newest_base = || bases.iter().map(|base| base.at).max();
+    last.or_else(newest_base).unwrap_or(now).min(now)
 }
 
 fn horizon(retention_days: u32, now: UnixMillis) -> UnixMillis {
@@ -183,14 +201,16 @@ impl<P> Default for Expired<P> {
 }
 
 /// Decides what is too old; none when nothing is. The base before the first moment that is kept stays, with its log.
+///
+/// `start` is [`retention_start`] while the database exists. The backups of a deleted one age by the clock.
 #[must_use]
 pub fn decide_expiry<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
     bases: &[Base<P>],
     retention_days: u32,
-    now: UnixMillis,
+    start: UnixMillis,
 ) -> Option<Expired<P>> {
-    let horizon = horizon(retention_days, now);
+    let horizon = horizon(retention_days, start);
     let mut expired = Expired::default();
     let mut kept: BTreeSet<&str> = bases
         .iter()

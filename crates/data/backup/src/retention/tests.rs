@@ -157,3 +157,38 @@ fn log_before_the_oldest_base_goes_and_a_chain_that_waits_for_its_base_stays() {
     let expired = decide_expiry(&ended, &[], 35, NOW).unwrap();
     assert_eq!((expired.folders.len(), expired.chains.len()), (3, 0));
 }
+
+#[test]
+fn the_last_restorable_state_stays_until_a_newer_one_is_restorable() {
+    for off in [2, 48, 960] {
+        let old = chain(off + 5, off, &[run("a", 0, 100)], true);
+        let mut chains = vec![old, chain(1, 1, &[run("b", 101, 101)], false)];
+        let mut bases = vec![base("old", 0, off + 5)];
+        let expiry = |chains: &[LogChain<u64>], bases: &[Base<u64>]| {
+            decide_expiry(chains, bases, 1, retention_start(chains, bases, NOW))
+        };
+        let before = Restorable {
+            earliest: ago(off + 5),
+            latest: ago(off),
+        };
+        assert_eq!(restorable(&chains, &bases, 1, NOW), [before], "{off}");
+        assert_eq!(expiry(&chains, &bases), None, "{off}");
+
+        // The log has not reached the new base yet.
+        bases.push(base("new", 101, 0));
+        assert_eq!(restorable(&chains, &bases, 1, NOW), [before], "{off}");
+        assert_eq!(expiry(&chains, &bases), None, "{off}");
+
+        chains[1].until = NOW;
+        let gone = expiry(&chains, &bases).map(|expired| expired.bases);
+        assert_eq!(gone, (off > 24).then(|| vec![String::from("old")]));
+    }
+}
+
+#[test]
+fn the_only_base_stays_though_no_log_follows_it() {
+    let chains = [chain(1, 0, &[run("b", 101, 101)], false)];
+    let bases = [base("only", 0, 960)];
+    let start = retention_start(&chains, &bases, NOW);
+    assert_eq!(decide_expiry(&chains, &bases, 1, start), None);
+}

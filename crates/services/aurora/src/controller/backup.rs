@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rand::Rng;
 
-use quorate_backup::{Base, decide_expiry, is_base_due};
+use quorate_backup::{Base, decide_expiry, is_base_due, retention_start};
 use quorate_base::UnixMillis;
 use quorate_control::{Plan, Stored, Txn};
 use quorate_rds::api::resource_id;
@@ -203,7 +203,9 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
     }
     let days = cluster.settings.backup_retention_days;
     let bases = bases(world, id);
-    let expired = decide_expiry(&backup.record.chains, &bases, days, world.now);
+    let chains = &backup.record.chains;
+    let start = retention_start(chains, &bases, world.now);
+    let expired = decide_expiry(chains, &bases, days, start);
     let mut expired = expired.unwrap_or_default();
     let is_superseded = |snapshot: &Stored<ClusterSnapshot>| {
         let newer = bases

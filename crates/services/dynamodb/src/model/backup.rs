@@ -137,6 +137,8 @@ impl Backup {
             return (self.created_at(), self.created_at());
         };
         let oldest = self.chain.bases.first().map_or(0, |base| base.from.0);
+        // After a region was switched off, the archive is behind the clock until the next step.
+        let now = UnixMillis(now.0.min(self.chain.end.settled_ms));
         let earliest = self
             .created_at()
             .0

@@ -11,7 +11,7 @@ use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Replica, Stored, Txn};
 
-use crate::decide::daily::{Upkeep, decide_upkeep};
+use crate::decide::daily::{Upkeep, decide_upkeep, is_last_backup};
 use crate::events::tell_of_snapshot;
 use crate::model::{Cache, Snapshot, SnapshotStatus};
 
@@ -78,8 +78,10 @@ impl Keeper {
                 .iter()
                 .find(|c| c.record.resource_id == record.resource_id);
             let own = own.map(|cache| &cache.record);
-            let used = in_use.contains(snapshot.id.as_str());
-            let upkeep = decide_upkeep(&snapshot.id, record, own, used, UnixMillis::now());
+            let all = snapshots.iter().map(|other| &other.record);
+            let is_needed = in_use.contains(snapshot.id.as_str())
+                || (own.is_some() && is_last_backup(record, all));
+            let upkeep = decide_upkeep(&snapshot.id, record, own, is_needed, UnixMillis::now());
             if upkeep == Upkeep::Keep {
                 continue;
             }

@@ -51,7 +51,23 @@ pub enum Upkeep {
     Abandon,
 }
 
-/// What is to be done about a snapshot. `own` is its cache, if that is there; `in_use` says whether somebody reads it.
+/// Whether a snapshot is the newest automated one of its cache that can be restored.
+#[must_use]
+pub fn is_last_backup<'a>(
+    snapshot: &Snapshot,
+    mut all: impl Iterator<Item = &'a Snapshot>,
+) -> bool {
+    let is_backup = |s: &Snapshot| {
+        s.source == SnapshotSource::Automated
+            && s.status == SnapshotStatus::Available
+            && s.resource_id == snapshot.resource_id
+    };
+    is_backup(snapshot)
+        && !all.any(|other| is_backup(other) && other.created_at > snapshot.created_at)
+}
+
+/// What is to be done about a snapshot. `own` is its cache, if that is there; `is_needed` says whether somebody reads it, or
+/// whether it is the last backup of a cache that exists: that outlives its retention until a newer one is there.
 ///
 /// Automated snapshots go with their cache, as in AWS ("Deleting a backup" in the user guide). Without a retention none are
 /// taken, and those that are there stay.
@@ -60,7 +76,7 @@ pub fn decide_upkeep(
     name: &str,
     snapshot: &Snapshot,
     own: Option<&Cache>,
-    in_use: bool,
+    is_needed: bool,
     now: UnixMillis,
 ) -> Upkeep {
     match snapshot.status {
@@ -70,7 +86,7 @@ pub fn decide_upkeep(
             Upkeep::Keep
         }
         SnapshotStatus::Creating => Upkeep::Abandon,
-        _ if snapshot.source == SnapshotSource::Manual || in_use => Upkeep::Keep,
+        _ if snapshot.source == SnapshotSource::Manual || is_needed => Upkeep::Keep,
         SnapshotStatus::Restoring => Upkeep::Keep,
         SnapshotStatus::Available | SnapshotStatus::Failed => {
             let days = own.map(|cache| u64::from(cache.settings.snapshot_retention_days));
@@ -180,6 +196,23 @@ mod tests {
         assert_eq!(upkeep(&snapshot, None, false, 0), Upkeep::Expire);
         snapshot.source = SnapshotSource::Manual;
         assert_eq!(upkeep(&snapshot, None, false, 99), Upkeep::Keep);
+    }
+
+    #[test]
+    fn the_last_backup_is_the_newest_automated_one_that_is_whole() {
+        let of = |day, status| Snapshot {
+            status,
+            source: SnapshotSource::Automated,
+            created_at: UnixMillis(day * DAY_MS),
+            ..fixture::snapshot(&fixture::cache(2))
+        };
+        let all = [
+            of(1, SnapshotStatus::Available),
+            of(2, SnapshotStatus::Available),
+            of(3, SnapshotStatus::Failed),
+        ];
+        let last = all.each_ref().map(|one| is_last_backup(one, all.iter()));
+        assert_eq!(last, [false, true, false]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use quorate_backup::{
     BASE_AGE_MAX_MS, Base, Expired, Restorable, Unrestorable, decide_expiry, decide_restore,
-    is_base_due, open_chain, restorable,
+    is_base_due, open_chain, restorable, retention_start,
 };
 use quorate_base::{UnixMillis, daily_window_began};
 use quorate_control::Stored;
@@ -152,9 +152,12 @@ fn expired(
     days: u32,
     now: UnixMillis,
 ) -> Option<Expired<LogOffset>> {
-    let last = log.chains.last()?.until;
+    if log.chains.is_empty() {
+        return None;
+    }
     if days > 0 {
-        return decide_expiry(&log.chains, bases, days, now.min(last));
+        let start = retention_start(&log.chains, bases, now);
+        return decide_expiry(&log.chains, bases, days, start);
     }
     let runs = log.chains.iter().flat_map(|chain| &chain.runs);
     Some(Expired {
