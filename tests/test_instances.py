@@ -208,6 +208,22 @@ def test_an_instance_can_be_renamed(region, rds, shop):
     assert rds.modify("shop-2", NewDBInstanceIdentifier=NAME)["DBInstanceIdentifier"] == NAME
 
 
+def test_the_address_goes_with_a_name_that_another_instance_takes_over(region, rds):
+    live, other = (Database(region, rds.create(name, BackupRetentionPeriod=0)) for name in ("live", "other"))
+    for database in (live, other):
+        database.ask(f"create table which as select '{database.identifier}' word")
+    with live.connect() as session:
+        rds.modify("live", NewDBInstanceIdentifier="live-old")
+        assert rds.modify("other", NewDBInstanceIdentifier="live")["Endpoint"]["Port"] == live.port
+        with pytest.raises(psycopg.OperationalError):
+            session.execute("select word from which")
+    live.serves()
+    assert live.one("select word from which") == "other"
+    Database(region, rds.describe("live-old")).wait("select word from which", "live")
+    for name in ("live", "live-old"):
+        rds.delete(name)
+
+
 def test_a_protected_instance_is_not_deleted(rds, shop):
     rds.modify(NAME, DeletionProtection=True)
     code, _, message = error_of(rds.api.delete_db_instance, DBInstanceIdentifier=NAME, SkipFinalSnapshot=True)

@@ -216,14 +216,21 @@ impl Shared {
     fn apply(self: &Arc<Shared>, region: &RegionName, endpoints: Vec<Stored<Endpoint>>) {
         let mut lines = self.lines();
         let mut changed = false;
-        let named: BTreeSet<&str> = endpoints.iter().map(|e| e.id.as_str()).collect();
+        let named: BTreeMap<&str, &Endpoint> =
+            endpoints.iter().map(|e| (&*e.id, &e.record)).collect();
+        // All that go end before any begins: one may get another's address.
         lines.retain(|(of, id), line| {
-            let stays = of != region || named.contains(id.as_str());
-            if !stays {
-                self.end(line, "endpoint is gone");
-                changed = true;
-            }
-            stays
+            let why = match named.get(id.as_str()) {
+                _ if of != region => return true,
+                Some(record) if line.at == record.at && line.protocol == record.protocol => {
+                    return true;
+                }
+                Some(_) => "endpoint changes its address or protocol",
+                None => "endpoint is gone",
+            };
+            self.end(line, why);
+            changed = true;
+            false
         });
         for Stored { id, record, .. } in endpoints {
             let targets = Targets {
@@ -233,12 +240,9 @@ impl Shared {
             };
             let key = (region.clone(), id);
             if let Some(line) = lines.get(&key) {
-                if line.at == record.at && line.protocol == record.protocol {
-                    self.turn(line, targets);
-                    line.slot.set_cluster(record.cluster);
-                    continue;
-                }
-                self.end(line, "endpoint changes its address or protocol");
+                self.turn(line, targets);
+                line.slot.set_cluster(record.cluster);
+                continue;
             }
             let line = self.begin(&key, record, targets);
             lines.insert(key, line);

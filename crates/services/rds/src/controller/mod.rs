@@ -12,6 +12,7 @@ mod plan;
 mod run;
 mod second;
 mod storage;
+mod succession;
 mod trial;
 mod upgrade;
 mod upkeep;

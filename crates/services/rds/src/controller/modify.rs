@@ -11,7 +11,7 @@ use crate::controller::plan::{change, closed_endpoint};
 use crate::controller::upgrade::{begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade};
 use crate::controller::world::World;
 use crate::decide::renewal::decide_renewal;
-use crate::model::{Desired, EventCategory, Instance, Order, PendingChanges, Status};
+use crate::model::{Desired, EventCategory, FormerName, Instance, Order, PendingChanges, Status};
 
 /// The next change of a modification: taking it on, or ordering the restart that it needs.
 pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
@@ -176,7 +176,11 @@ fn claim(world: &World, txn: Txn, id: &str, endpoint: &Endpoint) -> Txn {
 }
 
 /// The endpoint as it is, with the record's address.
-fn moved_endpoint(world: &World, stored: &Stored<Instance>, record: &Instance) -> Endpoint {
+pub(super) fn moved_endpoint(
+    world: &World,
+    stored: &Stored<Instance>,
+    record: &Instance,
+) -> Endpoint {
     let present = world
         .endpoints
         .get(&member_endpoint_id(&stored.id))
@@ -202,6 +206,10 @@ fn keep_name(world: &World, stored: &Stored<Instance>, record: &Instance, new_id
 /// The record goes under another id with everything that names it. Copies on disk lie under the resource id.
 fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id: &str) -> Plan {
     record.status = Status::Renaming;
+    record.former_name = record.cluster.is_none().then(|| FormerName {
+        id: stored.id.clone(),
+        at: stored.record.endpoint,
+    });
     let endpoint = moved_endpoint(world, stored, &record);
     let message = format!("Renamed instance from {} to {new_id}", stored.id);
     let (event_id, event) = crate::events::instance_event(

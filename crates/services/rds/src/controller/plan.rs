@@ -12,6 +12,7 @@ use crate::controller::modify::plan_modification;
 use crate::controller::patch::plan_patch;
 use crate::controller::second::{awaits_exchange, plan_second};
 use crate::controller::storage::{plan_storage, room_of};
+use crate::controller::succession::plan_succession;
 use crate::controller::trial::plan_trial;
 use crate::controller::world::World;
 use crate::decide::failover::{FailoverDecision, FailoverFacts, decide_failover};
@@ -38,6 +39,7 @@ pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<
         .or_else(|| plan_departure(world, stored))
         .or_else(|| plan_second(world, stored))
         .or_else(|| plan_standby(world, stored))
+        .or_else(|| plan_succession(world, stored))
         .or_else(|| plan_modification(world, stored))
         .or_else(|| plan_storage(world, stored))
         .or_else(|| plan_status(world, stored))

@@ -37,7 +37,7 @@ pub struct Instance {
     pub source: Option<String>,
     /// Members, primary, epoch.
     pub topology: Topology,
-    /// Where clients reach it, for its life.
+    /// Where clients reach it. It changes only with its port, or when a name changes hands.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
     /// Tags.
@@ -65,6 +65,18 @@ pub struct Instance {
     /// What it has beyond an instance where it is a Multi-AZ DB cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<ClusterForm>,
+    /// Its name before it was last renamed, until another instance takes that over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_name: Option<FormerName>,
+}
+
+/// A name that an instance had.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerName {
+    /// The DB instance identifier.
+    pub id: String,
+    /// The address that clients were told for it.
+    pub at: EndpointAddress,
 }
 
 /// How far the engine has taken its parameter group in.

@@ -31,7 +31,7 @@ pub use cluster_form::{
 pub use event::{Event, EventCategory, EventSource};
 pub use event_subscription::EventSubscription;
 pub use host::{EngineParameters, EngineVersion, Host, ParameterContext, ParameterSpec};
-pub use instance::{Desired, Instance, Order, ParametersApplied, PendingChanges};
+pub use instance::{Desired, FormerName, Instance, Order, ParametersApplied, PendingChanges};
 pub use option_group::OptionGroup;
 pub use parameter_group::{ApplyMethod, ParameterGroup, ParameterSetting};
 pub use recorded::{PerformanceInsights, Recorded};

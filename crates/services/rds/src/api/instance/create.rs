@@ -117,6 +117,7 @@ pub(crate) fn intent(
         final_snapshot: None,
         upgrade: None,
         was_upgraded: false,
+        former_name: None,
         storage: StorageState::default(),
         cluster: cluster.transpose()?,
     })

@@ -63,6 +63,7 @@ pub(crate) fn as_instance(cluster: &Cluster, member: &ClusterMember) -> Instance
         final_snapshot: None,
         upgrade: None,
         was_upgraded: false,
+        former_name: None,
         storage: StorageState::default(),
         cluster: None,
     }

@@ -1,0 +1,58 @@
+//! An instance that takes over another one's name takes over the address that clients know by that name.
+//!
+//! At AWS an endpoint is made of the name, so people replace an instance by renaming it and giving its name to a restored one. Here
+//! clients may hold an address instead, and a renamed instance keeps its own. They would go on with the old data.
+
+use quorate_control::{Plan, Stored};
+
+use crate::clusters::records::member_endpoint_id;
+use crate::controller::modify::moved_endpoint;
+use crate::controller::plan::change;
+use crate::controller::world::World;
+use crate::events::instance_event;
+use crate::model::{EventCategory, Instance, Status};
+
+/// Has an instance that was just renamed or restored exchange addresses with the one that had its name.
+///
+/// A new, empty instance does not: that it has an old name does not say that it replaces anything.
+pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<Plan> {
+    let replaces = heir.record.status == Status::Renaming || heir.record.restore.is_some();
+    if !replaces || heir.record.cluster.is_some() {
+        return None;
+    }
+    let had_the_name = |other: &&Stored<Instance>| {
+        let (record, former) = (&other.record, other.record.former_name.as_ref());
+        other.id != heir.id
+            && former.is_some_and(|former| former.id == heir.id && former.at == record.endpoint)
+            // With another port clients need another connection string at AWS too.
+            && record.settings.port_asked == heir.record.settings.port_asked
+    };
+    let old = world.instances.iter().find(had_the_name)?;
+    let (mut new_record, mut old_record) = (heir.record.clone(), old.record.clone());
+    std::mem::swap(&mut new_record.endpoint, &mut old_record.endpoint);
+    old_record.former_name = None;
+    let message = format!(
+        "The DB instance has taken over the endpoint that {} had under this name",
+        old.id
+    );
+    let told = [(message.as_str(), EventCategory::Notification)];
+    let mut plan = change(
+        world,
+        heir,
+        &new_record,
+        &told,
+        "its name brings an address",
+    );
+    let message = format!(
+        "The DB instance has a new endpoint: the old one belongs to the name {}",
+        heir.id
+    );
+    let (owner, category) = (&world.config.owner, EventCategory::Notification);
+    let (event_id, event) = instance_event(world.now, owner, &old.id, &message, category);
+    plan.txn = plan.txn.replace(old, &old_record).put(&event_id, &event);
+    for (stored, record) in [(heir, &new_record), (old, &old_record)] {
+        let endpoint = moved_endpoint(world, stored, record);
+        plan.txn = plan.txn.put(&member_endpoint_id(&stored.id), &endpoint);
+    }
+    Some(plan)
+}
