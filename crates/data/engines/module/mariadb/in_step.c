@@ -1,5 +1,5 @@
 /*
- * Preloaded into MariaDB. Makes its semi-synchronous replication keep two promises that it does not make.
+ * Preloaded into MariaDB. Makes its semi-synchronous replication keep three promises that it does not make.
  *
  * A writer: KILL, by which clients also cancel what takes too long, ends a commit's wait for the standby. The client, and others
  * whose commits were logged with it, are then told of a success that this server alone knows of. MariaDB counts such commits.
@@ -9,6 +9,8 @@
  *
  * A standby: it answers for a transaction that it has written to a file and that its disk may not have. Here what was written is
  * synced before the answer. MariaDB could do so only after each event of a transaction.
+ *
+ * Both: only the standby's answers count (`outsiders.h`).
  *
  * All that is used of the server is looked up by name. One without these names goes without this module (`in_step.rs`).
  */
@@ -24,6 +26,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../outsiders.h"
+
 /* Milliseconds: `FOREVER_MS` in `standby.rs`. A writer with another limit only listens to its standby. */
 #define FOREVER 315360000000ul
 /* my_command.h */
@@ -37,6 +41,7 @@ static const volatile char *waits, *answers;
 static const volatile unsigned long *limit, *alone, *answered;
 static THD *(*current_thd)(void);
 static int (*current_command)(THD *thd);
+static const char *(*user_name)(THD *thd);
 static int is_complete;
 
 static ssize_t (*next_write)(int file, const void *from, size_t bytes);
@@ -67,7 +72,21 @@ __attribute__((constructor)) static void find(void)
 	answers = dlsym(RTLD_DEFAULT, "global_rpl_semi_sync_slave_enabled");
 	current_thd = dlsym(RTLD_DEFAULT, "_current_thd");
 	current_command = dlsym(RTLD_DEFAULT, "thd_current_command");
-	is_complete = waits && limit && alone && answered && answers && current_thd && current_command;
+	user_name = dlsym(RTLD_DEFAULT, "thd_user_name");
+	is_complete = waits && limit && alone && answered && answers && current_thd && current_command && user_name;
+}
+
+/* Only followers' sockets are noted, and the thread that sends a follower the log reads nothing from it. */
+static int may_read_acknowledgements(void)
+{
+	return 1;
+}
+
+static void note_follower(int file)
+{
+	THD *thd = current_thd();
+	if (thd != NULL && current_command(thd) == COM_BINLOG_DUMP)
+		note_user(file, user_name(thd));
 }
 
 static int is_socket(int file)
@@ -136,6 +155,7 @@ static int may_go(int file)
 {
 	if (!is_complete)
 		return 1;
+	note_follower(file);
 	if (*alone != atomic_load(&settled))
 		settle(file);
 	if (!*answers)
@@ -171,6 +191,7 @@ int close(int file)
 {
 	if (!next_close)
 		find_next();
+	note_outsider(file, 0);
 	for (int known = 0; known < unsynced_count; known++)
 		if (unsynced[known] == file)
 		{

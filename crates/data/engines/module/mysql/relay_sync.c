@@ -4,6 +4,8 @@
  *
  * The thread that receives writes the relay log and answers its source: it syncs before it says anything to anybody. Threads that
  * write no relay log are let through.
+ *
+ * On a writer, only the standby's answers count (`outsiders.h`).
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -14,6 +16,8 @@
 #include <sys/socket.h>
 #include <sys/types.h>
 #include <unistd.h>
+
+#include "../outsiders.h"
 
 /* `relay_log` of the server's configuration. */
 #define RELAY_LOG "/relay."
@@ -30,6 +34,11 @@ static ssize_t (*next_write)(int file, const void *from, size_t bytes);
 static ssize_t (*next_send)(int file, const void *from, size_t bytes, int flags);
 static int (*next_close)(int file);
 
+/* The server's own, by the names in `in_step.rs`. */
+static void *(*current_session)(void);
+static char (*get_rights)(void *session, void **rights);
+static char (*get_option)(void *rights, const char *name, void *value);
+
 /* What each open file is. */
 static _Atomic unsigned char kinds[FILES_MAX];
 /* A disk that could not keep something once may have forgotten it when it is asked again. */
@@ -42,6 +51,27 @@ __attribute__((constructor)) static void find_next(void)
 	next_write = dlsym(RTLD_NEXT, "write");
 	next_send = dlsym(RTLD_NEXT, "send");
 	next_close = dlsym(RTLD_NEXT, "close");
+	get_rights = dlsym(RTLD_DEFAULT, "_Z24thd_get_security_contextP3THDPP16Security_context");
+	get_option = dlsym(RTLD_DEFAULT, "_Z27security_context_get_optionP16Security_contextPKcPv");
+	current_session = dlsym(RTLD_DEFAULT, "_Z19thd_get_current_thdv");
+}
+
+/* All clients' sockets are noted, as the server does not tell which are followers. Their own threads have sessions. */
+static int may_read_acknowledgements(void)
+{
+	return current_session() == NULL;
+}
+
+static void note_session(int file)
+{
+	struct
+	{
+		const char *text;
+		size_t length;
+	} user;
+	void *rights, *session = current_session ? current_session() : NULL;
+	if (session != NULL && !get_rights(session, &rights) && !get_option(rights, "priv_user", &user))
+		note_user(file, user.text);
 }
 
 static enum kind look(int file)
@@ -73,17 +103,23 @@ static int is_relay(int file)
 	return kind == RELAY;
 }
 
-/* False when the disk does not have what this thread has written. */
-static int sync_written(void)
+/* False when the disk does not have what was written. A log that another thread has closed was synced then. */
+static int sync_file(int file)
 {
-	if (unsynced < 0)
-		return 1;
-	if (atomic_load(&has_failed) || fdatasync(unsynced) != 0)
+	if (atomic_load(&has_failed) || (fdatasync(file) != 0 && errno != EBADF && errno != EINVAL))
 	{
 		atomic_store(&has_failed, 1);
 		errno = EIO;
 		return 0;
 	}
+	return 1;
+}
+
+/* False when the disk does not have what this thread has written. */
+static int sync_written(void)
+{
+	if (unsynced >= 0 && !sync_file(unsynced))
+		return 0;
 	unsynced = -1;
 	return 1;
 }
@@ -92,6 +128,7 @@ ssize_t write(int file, const void *from, size_t bytes)
 {
 	if (!next_write)
 		find_next();
+	note_session(file);
 	int relay = is_relay(file);
 	if (unsynced != (relay ? file : -1) && !sync_written())
 		return -1;
@@ -104,15 +141,19 @@ ssize_t send(int file, const void *from, size_t bytes, int flags)
 {
 	if (!next_send)
 		find_next();
+	note_session(file);
 	return sync_written() ? next_send(file, from, bytes, flags) : -1;
 }
 
-/* A log that is full is closed before what is in it was answered for. */
+/* A log is closed before what is in it was answered for: when it is full, and by another thread at FLUSH RELAY LOGS. */
 int close(int file)
 {
 	if (!next_close)
 		find_next();
-	int synced = unsynced != file || file < 0 || sync_written();
+	note_outsider(file, 0);
+	int synced = file < 0 || file >= FILES_MAX || atomic_load(&kinds[file]) != RELAY || sync_file(file);
+	if (unsynced == file)
+		unsynced = -1;
 	if (file >= 0 && file < FILES_MAX)
 		atomic_store(&kinds[file], UNKNOWN);
 	int closed = next_close(file);

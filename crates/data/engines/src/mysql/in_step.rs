@@ -1,5 +1,5 @@
 //! The modules that servers preload so that nobody hears of a commit that the standby lacks, and no standby answers for what its
-//! disk lacks. MySQL needs one for the second alone. Their sources are `module/mariadb/in_step.c` and
+//! disk lacks. Their sources are `module/mariadb/in_step.c` and
 //! `module/mysql/relay_sync.c`. This program carries them built.
 
 use std::fs;
@@ -20,7 +20,7 @@ const OF_MARIADB: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/in_s
 const OF_MYSQL: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mysql/relay_sync.so"));
 
 /// What MariaDB's module uses of a server, by its names. With the first one MariaDB began to count commits whose wait was ended.
-const NEEDED: [&[u8]; 8] = [
+const NEEDED: [&[u8]; 9] = [
     b"_ZN21Repl_semi_sync_master20report_binlog_updateEP3THDS1_PKcy\0",
     b"rpl_semi_sync_master_enabled\0",
     b"rpl_semi_sync_master_timeout\0",
@@ -29,6 +29,14 @@ const NEEDED: [&[u8]; 8] = [
     b"global_rpl_semi_sync_slave_enabled\0",
     b"_current_thd\0",
     b"thd_current_command\0",
+    b"thd_user_name\0",
+];
+
+/// What MySQL's module uses of a server.
+const NEEDED_OF_MYSQL: [&[u8]; 3] = [
+    b"_Z19thd_get_current_thdv\0",
+    b"_Z24thd_get_security_contextP3THDPP16Security_context\0",
+    b"_Z27security_context_get_optionP16Security_contextPKcPv\0",
 ];
 
 /// One trial at a time: servers that start together want the same file.
@@ -43,12 +51,12 @@ pub(super) fn provide(host: &MysqlHost) -> Option<PathBuf> {
         Flavour::Mariadb => (
             OF_MARIADB,
             format!("in-step-{version}"),
-            "a KILL can end a commit's wait for the standby, and standbys acknowledge more slowly",
+            "a KILL or a replica outside can end a commit's wait for the standby, and standbys acknowledge more slowly",
         ),
         Flavour::Mysql => (
             OF_MYSQL,
             format!("relay-sync-{version}"),
-            "standbys acknowledge more slowly",
+            "a replica outside can end a commit's wait for the standby, and standbys acknowledge more slowly",
         ),
     };
     let file = format!("{name}-{:016x}.so", fnv1a(built));
@@ -74,9 +82,11 @@ fn make(host: &MysqlHost, built: &[u8], module: &Path) -> io::Result<()> {
             "this program was built without a C compiler",
         ));
     }
-    if host.install.flavour == Flavour::Mariadb {
-        has_names(host, &NEEDED).map_err(io::Error::other)?;
-    }
+    let needed = match host.install.flavour {
+        Flavour::Mariadb => &NEEDED[..],
+        Flavour::Mysql => &NEEDED_OF_MYSQL,
+    };
+    has_names(host, needed).map_err(io::Error::other)?;
     make_folder(&host.modules)?;
     let unfinished = module.with_extension(std::process::id().to_string());
     write_file(&unfinished, built)?;
