@@ -73,7 +73,7 @@ previous: ## Build the last release, which tests/test_upgrade.py upgrades from.
 # Engines of another release of Debian, which some tests add to regions, and a Debian for the package: tests themselves reach no network.
 roots:
 	@scripts/engine-root $(TARGET)/engine-roots/trixie trixie \
-		postgresql-17,mariadb-server,redis-server,valkey-server,memcached
+		postgresql-17,mariadb-server,mariadb-backup,redis-server,valkey-server,memcached
 	@scripts/engine-root $(TARGET)/engine-roots/sid sid mysql-server-core,mysql-client-core
 	@scripts/debian-root $(TARGET)/debian-root
 

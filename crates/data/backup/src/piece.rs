@@ -64,6 +64,9 @@ pub struct PieceHeader {
     pub number: u64,
     /// A transaction was committed at or after this moment that is in it; none where that is not known.
     pub marked_at: Option<UnixMillis>,
+    /// Its transactions that no earlier piece has were acknowledged after this moment; none where that is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<UnixMillis>,
     /// Where the log of an earlier leader was left, in the engine's own counting, when that of another one begins here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_at: Option<u64>,
@@ -216,6 +219,7 @@ mod tests {
             of: String::from("db-X"),
             number: 0,
             marked_at: Some(UnixMillis(7)),
+            follows: None,
             left_at: None,
             slices: slices.iter().map(slice).collect(),
         }

@@ -137,6 +137,18 @@ pub enum EngineError {
         /// How it ended, or what was found gone.
         detail: String,
     },
+    /// A server's log cannot bring a copy any further than it is.
+    #[error("{why}")]
+    LogGap {
+        /// What has happened to the log.
+        why: String,
+    },
+    /// A server could not apply an archived log.
+    #[error("the archived log cannot be replayed: {why}")]
+    Replay {
+        /// The server's reason.
+        why: String,
+    },
     /// A tool (`initdb`, `pg_basebackup`, …) failed.
     #[error("{tool} failed ({exit}): {detail}")]
     Tool {

@@ -253,6 +253,13 @@ fn exit_kind(exit: GuardExit, stop_asked: bool, log: &LogTail) -> ExitKind {
     }
 }
 
+/// Does work on files beside the runtime's threads.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
+) -> std::io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
+}
+
 pub(crate) fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

@@ -45,7 +45,7 @@ pub(super) fn named(stored: &Stored<Instance>, row: ResourceStatus) -> ResourceS
             Some(Role::Primary) => "writer",
             _ => "reader",
         },
-        in_sync: topology.in_sync && state == Some(MemberState::Running),
+        in_sync: row.in_sync && state == Some(MemberState::Running),
         endpoint_port: its.endpoint.port,
         endpoint_host: its.endpoint.host,
         ..row

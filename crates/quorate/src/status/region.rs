@@ -203,7 +203,7 @@ fn members<'a>(
             state: word(&member.state),
             engine: report.as_ref().map(|r| word(&r.engine)),
             epoch: topology.epoch,
-            in_sync: topology.in_sync,
+            in_sync: topology.in_sync && !report.as_ref().is_some_and(|r| r.takeover.is_slow),
             lag_bytes: report.as_ref().and_then(|r| r.lag_bytes),
             lag_ms: report.as_ref().and_then(|r| r.lag_ms),
             free_storage_bytes: report.as_ref().and_then(|r| r.data.free_bytes),

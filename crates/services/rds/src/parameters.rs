@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest, Sha256};
 
+use quorate_engines::postgres::raise_to;
+
 use crate::catalogue::{EffectiveError, effective_parameters, force_ssl};
 use crate::model::{Instance, ParameterGroup};
 
@@ -103,18 +105,6 @@ pub fn falls_short(settings: &BTreeMap<String, String>, floors: &BTreeMap<String
     let mut needs = settings.clone();
     raise_to(&mut needs, floors);
     needs != *settings
-}
-
-/// Raises settings to at least these numbers.
-pub fn raise_to(settings: &mut BTreeMap<String, String>, floors: &BTreeMap<String, u64>) {
-    for (name, floor) in floors {
-        let own = settings
-            .get(name)
-            .and_then(|value| value.parse::<u64>().ok());
-        if own.is_none_or(|own| own < *floor) {
-            settings.insert(name.clone(), floor.to_string());
-        }
-    }
 }
 
 /// Whether the primary's engine runs with what is asked for, nothing waiting for a restart. A group that cannot

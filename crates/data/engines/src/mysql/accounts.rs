@@ -9,13 +9,15 @@
 use super::REPLICATION_USER;
 use super::admin::{identifier, literal};
 use super::flavour::Flavour;
-use super::password::PasswordHash;
+use super::password::{PasswordHash, password_hash, sha2_hash};
 use super::procedures::make_procedures;
 use super::running::RunningMysql;
 use super::time_zones::load_time_zones;
 use super::writes::UNLOGGED;
 use crate::error::EngineError;
 
+/// The code with which a policy refuses a password.
+const NOT_VALID_PASSWORD: u16 = 1819;
 const MAKE_MASTER: &str = "create the master user";
 
 /// What RDS grants to the master user.
@@ -68,13 +70,7 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
         run(doing, shut.to_owned()).await?;
         run(doing, String::from("FLUSH PRIVILEGES")).await?;
     }
-    let follower = format!(
-        "CREATE USER IF NOT EXISTS {REPLICATION_USER}@'%' REQUIRE SUBJECT {}",
-        literal(&want.follower_subject)?
-    );
-    run("create the replication account", follower).await?;
-    let follows = format!("GRANT REPLICATION SLAVE ON *.* TO {REPLICATION_USER}@'%'");
-    run("create the replication account", follows).await?;
+    make_certified(server, REPLICATION_USER, &want.follower_subject).await?;
     set_master_password(server, &want.master_user, &want.master_hash).await?;
     make_procedures(server).await?;
     if let Some(name) = &want.database {
@@ -86,6 +82,66 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
         tracing::warn!(%error, "a cluster starts without named time zones");
     }
     run("flush the tables", String::from("FLUSH TABLES")).await
+}
+
+/// Makes an account that may follow the binary log, and comes in by its certificate alone.
+pub(super) async fn make_certified(
+    server: &RunningMysql,
+    user: &str,
+    subject: &str,
+) -> Result<(), EngineError> {
+    const DOING: &str = "create a replication account";
+    let account = format!("{}@'%'", literal(user)?);
+    let require = format!("REQUIRE SUBJECT {}", literal(subject)?);
+    match server
+        .run(
+            DOING,
+            &format!("CREATE USER IF NOT EXISTS {account} {require}"),
+        )
+        .await
+    {
+        Err(error) if error.mysql_code() == Some(NOT_VALID_PASSWORD) => {
+            for sql in past_policy(server, &account, &require)? {
+                server.run(DOING, &sql).await?;
+            }
+        }
+        made => made?,
+    }
+    server
+        .run(
+            DOING,
+            &format!("GRANT REPLICATION SLAVE ON *.* TO {account}"),
+        )
+        .await
+}
+
+/// Makes an account without a password though users have installed a policy that asks for one. A policy judges no hash, and no
+/// change of the table. The account gets its name last, so that one of that name is always whole.
+fn past_policy(
+    server: &RunningMysql,
+    account: &str,
+    require: &str,
+) -> Result<[String; 5], EngineError> {
+    const UNFINISHED: &str = "rdsunfinished";
+    let any = PasswordHash::parse(&format!(
+        "{} {}",
+        sha2_hash(UNFINISHED),
+        password_hash(UNFINISHED)
+    ))?;
+    let any = any.identified(server.flavour(), server.version());
+    let clear = match server.flavour() {
+        Flavour::Mariadb => {
+            "mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', '')"
+        }
+        Flavour::Mysql => "mysql.user SET authentication_string = ''",
+    };
+    Ok([
+        format!("DROP USER IF EXISTS {UNFINISHED}@'%'"),
+        format!("CREATE USER {UNFINISHED}@'%' IDENTIFIED {any} {require}"),
+        format!("UPDATE {clear} WHERE User = '{UNFINISHED}'"),
+        String::from("FLUSH PRIVILEGES"),
+        format!("RENAME USER {UNFINISHED}@'%' TO {account}"),
+    ])
 }
 
 /// Brings the accounts and tables of a server that an earlier version made to what this one gives.
@@ -144,7 +200,8 @@ async fn master_statements(
     let hash = hash.identified(server.flavour(), server.version());
     let privileges = master_privileges(server).await?;
     Ok([
-        format!("CREATE USER IF NOT EXISTS {master}"),
+        // With a hash at once: a policy for passwords would refuse an account without one.
+        format!("CREATE USER IF NOT EXISTS {master} IDENTIFIED {hash}"),
         format!("ALTER USER {master} IDENTIFIED {hash}"),
         format!("GRANT {privileges} ON *.* TO {master} WITH GRANT OPTION"),
     ])

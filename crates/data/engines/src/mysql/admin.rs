@@ -58,6 +58,24 @@ impl AdminConnection {
         }
     }
 
+    /// A session beside this one. Its locks end when it is dropped.
+    pub(super) fn another(&self) -> AdminConnection {
+        AdminConnection {
+            options: self.options.clone(),
+            kept: Mutex::new(None),
+        }
+    }
+
+    /// An option file with which a tool comes in as the administrator.
+    pub(super) fn option_file(&self) -> String {
+        let (password, socket) = (self.options.pass(), self.options.socket());
+        format!(
+            "[client]\nuser={ADMIN_USER}\npassword={}\nsocket=\"{}\"\n",
+            password.unwrap_or_default(),
+            socket.unwrap_or_default()
+        )
+    }
+
     /// Lets a connection be made, and keeps it.
     pub(super) async fn connect(&self) -> Result<(), mysql_async::Error> {
         let connection = Conn::new(self.options.clone()).await?;

@@ -5,19 +5,23 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use mysql_async::Row;
 use serde::{Deserialize, Serialize};
 
 use super::admin::literal;
+use super::binlog::{LogReader, log_files};
 use super::flavour::Flavour;
 use super::follow::{sequence, text, transactions};
 use super::install::MysqlVersion;
+use super::log_retention::is_held_back;
 use super::running::RunningMysql;
 use super::server::uuid;
+use super::unrepeatable::{UNREPEATABLE, finds_one};
 use crate::error::EngineError;
 use crate::logged::{LogPart, Logged};
+use crate::process::blocking;
 
 const DOING: &str = "look for the log";
 /// The first version of MySQL that knows the statement by this name alone.
@@ -34,15 +38,6 @@ pub struct BinlogPlace {
     pub position: u64,
     /// The number of a transaction at or before the place.
     pub transaction: u64,
-}
-
-/// What was archived of one copy's log.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct BinlogLeg {
-    /// Its files, in order.
-    pub files: Vec<PathBuf>,
-    /// The last transaction of it that counts, where another copy's log goes on.
-    pub left_at: Option<u64>,
 }
 
 impl RunningMysql {
@@ -77,7 +72,7 @@ impl RunningMysql {
     /// with a file of this server's.
     ///
     /// # Errors
-    /// [`EngineError::Mysql`]; [`EngineError::Unexpected`] when the server has no log that follows.
+    /// [`EngineError::Mysql`]; [`EngineError::LogGap`] when the server has no log that follows, or none that gives a copy its data.
     pub async fn logged(
         &self,
         after: &BinlogPlace,
@@ -87,6 +82,10 @@ impl RunningMysql {
         let files = self.log_files()?;
         let (mut at, goes_on) = (after.clone(), after.copy == end.copy);
         let mut left_at = None;
+        let is_behind = end.file == after.file && end.position < after.position;
+        if goes_on && (end.transaction < after.transaction || is_behind) {
+            return Err(gap("the binary log was reset"));
+        }
         if !goes_on {
             let (file, before) = self.first_after(&files, after.transaction).await?;
             left_at = Some(before);
@@ -98,7 +97,7 @@ impl RunningMysql {
             };
         }
         let from = files.iter().position(|file| *file == at.file);
-        let from = from.ok_or_else(|| unexpected(&format!("it has removed {}", at.file)))?;
+        let from = from.ok_or_else(|| removed(&at.file))?;
         let (mut parts, mut bytes) = (Vec::new(), 0);
         for file in &files[from..] {
             let path = self.paths().data().join(file);
@@ -128,6 +127,10 @@ impl RunningMysql {
                 break;
             }
         }
+        if self.flavour() == Flavour::Mariadb && has_unrepeatable(&parts, after.transaction).await?
+        {
+            return Err(gap(UNREPEATABLE));
+        }
         Ok(Logged {
             parts,
             end: at,
@@ -135,12 +138,23 @@ impl RunningMysql {
         })
     }
 
-    /// The files of the log, oldest first.
+    /// Bytes of log that the server would have removed by now, if an archive that ends at `archived` did not need them.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn held_back_bytes(&self, archived: &BinlogPlace) -> Result<u64, EngineError> {
+        let files = self.log_files()?;
+        // After a promotion the place is in another copy's log.
+        let from = files.iter().position(|file| *file == archived.file);
+        let data = self.paths().data();
+        let found = files[from.unwrap_or(0)..].iter();
+        // A file that is gone takes no room.
+        let found = found.filter_map(|file| fs::metadata(data.join(file)).ok());
+        Ok(found.filter(is_held_back).map(|file| file.len()).sum())
+    }
+
     fn log_files(&self) -> Result<Vec<String>, EngineError> {
-        let index = self.paths().data().join("binlog.index");
-        let read = fs::read_to_string(&index).map_err(EngineError::io(DOING))?;
-        let names = read.lines().filter_map(|line| line.rsplit('/').next());
-        Ok(names.map(str::to_owned).collect())
+        log_files(&self.paths().data()).map_err(EngineError::io(DOING))
     }
 
     /// The newest file that begins at or before a transaction, and before this server logged anything that it did not get
@@ -172,8 +186,8 @@ impl RunningMysql {
                 return Ok((file.clone(), before));
             }
         }
-        Err(unexpected(
-            "its log starts after the end of the archived log",
+        Err(gap(
+            "the primary's binary log starts after the end of the archived log",
         ))
     }
 }
@@ -187,11 +201,36 @@ pub(super) fn logged_by(flavour: Flavour) -> &'static str {
 }
 
 /// How many transactions a position or a set stands for.
-pub(super) fn number(flavour: Flavour, at: &str) -> u64 {
+fn number(flavour: Flavour, at: &str) -> u64 {
     match flavour {
         Flavour::Mariadb => sequence(at).unwrap_or(0),
         Flavour::Mysql => transactions(at),
     }
+}
+
+async fn has_unrepeatable(parts: &[LogPart], archived: u64) -> Result<bool, EngineError> {
+    for part in parts {
+        let (path, from, end) = (part.path.clone(), part.at, part.at + part.bytes);
+        let found = blocking(move || {
+            let mut log = LogReader::open(&path)?;
+            log.go_to(from)?;
+            finds_one(&mut log, end, archived)
+        });
+        if found.await.map_err(EngineError::io(DOING))? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn gap(why: &str) -> EngineError {
+    EngineError::LogGap {
+        why: why.to_owned(),
+    }
+}
+
+fn removed(file: &str) -> EngineError {
+    gap(&format!("the server has removed {file}"))
 }
 
 fn unexpected(answer: &str) -> EngineError {
@@ -203,9 +242,9 @@ fn unexpected(answer: &str) -> EngineError {
 
 fn length(path: &Path) -> Result<u64, EngineError> {
     match fs::metadata(path) {
-        Err(e) if e.kind() == ErrorKind::NotFound => {
-            Err(unexpected(&format!("it has removed {}", path.display())))
-        }
+        Err(e) if e.kind() == ErrorKind::NotFound => Err(removed(
+            &path.file_name().unwrap_or_default().to_string_lossy(),
+        )),
         found => Ok(found.map_err(EngineError::io(DOING))?.len()),
     }
 }

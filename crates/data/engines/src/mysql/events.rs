@@ -58,30 +58,30 @@ pub async fn note_disabled_events(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Enables the events of a server that followed another one, but for those that were disabled there.
+/// Gives the events of a server that followed another one the status that they had there.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
 pub(super) async fn wake_events(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "re-enable the events";
-    let but = if has_list(server).await? {
-        format!("AND (db, name) NOT IN (SELECT db, name FROM {LIST})")
+    let status = if has_list(server).await? {
+        format!("IF((db, name) IN (SELECT db, name FROM {LIST}), 'DISABLE', 'ENABLE')")
     } else {
-        String::new()
+        String::from("'ENABLE'")
     };
     let asleep = format!(
-        "SELECT CAST(db AS CHAR), CAST(name AS CHAR), CAST(definer AS CHAR), CAST(sql_mode AS CHAR) FROM {} \
-         WHERE status = 'SLAVESIDE_DISABLED' {but}",
+        "SELECT CAST(db AS CHAR), CAST(name AS CHAR), CAST(definer AS CHAR), CAST(sql_mode AS CHAR), {status} FROM {} \
+         WHERE status = 'SLAVESIDE_DISABLED'",
         events(server.flavour())
     );
     for row in server.ask(DOING, &asleep).await? {
-        let (db, name, definer, mode): (String, String, String, String) =
+        let (db, name, definer, mode, status): (String, String, String, String, String) =
             mysql_async::from_row(row);
         let (user, host) = definer.rsplit_once('@').unwrap_or((&definer, "%"));
         // Whoever alters an event becomes its definer otherwise, and gives it the present mode.
         let (mode, user, host) = (literal(&mode)?, literal(user)?, literal(host)?);
         let (db, name) = (identifier(&db), identifier(&name));
-        let wake = format!("ALTER DEFINER = {user}@{host} EVENT {db}.{name} ENABLE");
+        let wake = format!("ALTER DEFINER = {user}@{host} EVENT {db}.{name} {status}");
         match server.flavour() {
             Flavour::Mariadb => {
                 let wake = format!("SET STATEMENT sql_mode = {mode} FOR {wake}");

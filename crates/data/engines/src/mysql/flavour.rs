@@ -30,6 +30,7 @@ impl Flavour {
             "rpl_semi_sync_master_enabled" => "rpl_semi_sync_source_enabled",
             "rpl_semi_sync_master_timeout" => "rpl_semi_sync_source_timeout",
             "rpl_semi_sync_slave_enabled" => "rpl_semi_sync_replica_enabled",
+            "slave_exec_mode" => "replica_exec_mode",
             "slave_load_tmpdir" => "replica_load_tmpdir",
             other => other,
         }

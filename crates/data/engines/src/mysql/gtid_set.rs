@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// The transactions that a server has: the numbers of each server that they began on, which is named by its UUID's digits.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct GtidSet(BTreeMap<String, Vec<(u64, u64)>>);
 
 impl GtidSet {
@@ -32,7 +32,19 @@ impl GtidSet {
         self.add(server, (number, number));
     }
 
-    fn add(&mut self, server: &str, range: (u64, u64)) {
+    /// Whether it has every transaction of `other`.
+    pub(super) fn covers(&self, other: &GtidSet) -> bool {
+        other.0.iter().all(|(server, ranges)| {
+            let own = self.0.get(server).map(Vec::as_slice).unwrap_or_default();
+            let is_within = |(first, last): &(u64, u64)| {
+                first > last || own.iter().any(|(from, to)| from <= first && last <= to)
+            };
+            ranges.iter().all(is_within)
+        })
+    }
+
+    /// Adds the transactions from the first to the last of a range.
+    pub(super) fn add(&mut self, server: &str, range: (u64, u64)) {
         let ranges = self.0.entry(server.to_owned()).or_default();
         ranges.push(range);
         ranges.sort_unstable();

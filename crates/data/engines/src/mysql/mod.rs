@@ -8,23 +8,30 @@ mod additions;
 mod admin;
 mod archiving;
 mod audit;
+mod binlog;
 mod catalogue;
 mod check;
 mod collations;
 mod config;
+mod copy;
 mod events;
 mod external;
 mod flavour;
 mod follow;
 mod gtid_set;
+mod hot_copy;
 mod in_step;
 mod install;
+mod log_retention;
+mod memory_tables;
+mod own_accounts;
 mod parameter_list;
 mod parameter_words;
 mod password;
 mod paths;
 mod plugin;
 mod procedures;
+mod relay;
 mod replay;
 mod running;
 mod server;
@@ -34,28 +41,34 @@ mod still;
 mod time_zones;
 mod tools;
 mod undo;
+mod unrepeatable;
 mod upgrade;
 mod writes;
 
 pub use crate::folder::{TlsFiles, TlsPem};
 pub use crate::process::ExitKind;
 pub use accounts::{Bootstrap, bootstrap, keep_up, set_master_password};
-pub use archiving::{BinlogLeg, BinlogPlace};
+pub use archiving::BinlogPlace;
 pub use audit::set_audit;
 pub use catalogue::{MysqlParameter, ParameterKind, parameters};
 pub use check::check_data;
 pub use config::{AuroraFacts, MysqlConfig, MysqlRole, Pair, server_id};
+pub use copy::{CopyPlace, Pausing};
 pub use events::note_disabled_events;
 pub use external::keep_external_source;
 pub use flavour::Flavour;
 pub use follow::{
-    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, stand_alone,
+    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state,
+    resume_receiving, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};
+pub use log_retention::{is_log_read_by_users, keep_logs};
+pub use own_accounts::keep_own_accounts;
 pub use password::{PasswordHash, password_hash, sha2_hash};
 pub use paths::MysqlPaths;
 pub use plugin::lacks_tokens;
 pub use procedures::keep_configuration;
+pub use relay::{BinlogFile, BinlogLeg};
 pub use running::RunningMysql;
 pub use server::{MysqlHost, MysqlServer};
 pub use standby::{
@@ -64,6 +77,7 @@ pub use standby::{
 };
 pub use tools::install_in_place;
 pub use undo::undo_unanswered;
+pub use unrepeatable::{UNREPEATABLE, differs_from_source};
 pub use upgrade::MysqlUpgrade;
 pub use writes::FREE_STORAGE_ROLE;
 

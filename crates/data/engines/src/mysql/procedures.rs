@@ -4,10 +4,8 @@
 
 use super::ADMIN_USER;
 use super::external;
-use super::flavour::Flavour;
 use super::follow::{set_delay, text};
 use super::running::RunningMysql;
-use super::standing::default_of;
 use crate::error::EngineError;
 
 /// What can be configured, with AWS's names and descriptions, and the most that it takes.
@@ -23,10 +21,9 @@ const CONFIGURATION: [(&str, &str, u32); 2] = [
         86_400,
     ),
 ];
-const RETENTION: &str = "binlog retention hours";
+pub(super) const RETENTION: &str = "binlog retention hours";
 const DELAY: &str = "target delay";
 const TABLE: &str = "mysql.rds_configuration";
-const EXPIRY: &str = "binlog_expire_logs_seconds";
 
 /// The procedures with their parameters and bodies.
 ///
@@ -132,27 +129,17 @@ pub(super) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError> {
-    const DOING: &str = "apply the users' configuration";
-    let asked = format!(
-        "SELECT CAST(GREATEST(COALESCE(MAX(IF(name = '{RETENTION}', value, NULL)), 0) * 3600, {}) AS CHAR) AS expiry, \
-         CAST(COALESCE(MAX(IF(name = '{DELAY}', value, NULL)), 0) AS CHAR) AS delay, \
-         CAST(@@GLOBAL.{EXPIRY} AS CHAR) AS present FROM {TABLE}",
-        expiry_least(server.flavour())
-    );
-    let rows = match server.ask(DOING, &asked).await {
-        // An earlier version made the server, and it only follows; or somebody dropped the table.
-        Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(()),
-        rows => rows?,
-    };
-    let get = |name| text(&rows, name).unwrap_or_default();
-    if get("expiry") != get("present") {
-        let set = format!("SET GLOBAL {EXPIRY} = {}", get("expiry"));
-        server.run(DOING, &set).await?;
-    }
-    set_delay(server, get("delay").parse().unwrap_or(0)).await
+    set_delay(server, configured(server, DELAY).await?).await
 }
 
-/// How long binary logs are kept at least: followers and backups need them.
-fn expiry_least(flavour: Flavour) -> &'static str {
-    default_of(flavour, EXPIRY).expect("every server has this default")
+/// What users have set by `rds_set_configuration`; 0 where they have set nothing.
+pub(super) async fn configured(server: &RunningMysql, name: &str) -> Result<u64, EngineError> {
+    let asked = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
+    let rows = match server.ask("read the users' configuration", &asked).await {
+        // An earlier version made the server, and it only follows; or somebody dropped the table.
+        Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(0),
+        rows => rows?,
+    };
+    let value = text(&rows, "value").and_then(|value| value.parse().ok());
+    Ok(value.unwrap_or(0))
 }

@@ -1,6 +1,7 @@
 //! A running server: watched, asked, told to change.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -16,10 +17,15 @@ use super::events::wake_events;
 use super::external::Applying;
 use super::flavour::Flavour;
 use super::install::{MysqlInstall, MysqlVersion};
+use super::log_retention::Started;
+use super::memory_tables;
+use super::own_accounts::{AccountWatch, AdminAccount};
 use super::paths::MysqlPaths;
 use super::standby::{NO_SUCH_THREAD, waits};
 use super::standing::default_of;
+use super::unrepeatable::{DIFFERS, LookedThrough};
 use crate::account::EngineAccount;
+use crate::durable;
 use crate::error::EngineError;
 use crate::process::{EngineProcess, ExitKind, millis};
 
@@ -44,11 +50,17 @@ pub struct RunningMysql {
     additions: Additions,
     /// The parameters that it was started with, which those that are not dynamic keep.
     started_with: BTreeMap<String, String>,
+    started: Started,
+    /// Whether it started as a follower with MEMORY tables.
+    lacks_memory_rows: bool,
     admin: AdminConnection,
     /// Whether it has what the server that it should follow lacks.
     stray: AtomicBool,
     /// For questions about the binary log: they wait while commits wait for a standby, and nothing else may wait with them.
     log_admin: AdminConnection,
+    account_watch: AccountWatch,
+    /// For statements that a follower applies with another result than its source.
+    looked_through: Mutex<Option<LookedThrough>>,
     /// The last attempt to follow a server outside.
     applying: Mutex<Option<Applying>>,
 }
@@ -65,16 +77,22 @@ impl RunningMysql {
         install: MysqlInstall,
         paths: MysqlPaths,
         account: EngineAccount,
-        (config, additions): (MysqlConfig, Additions),
-        admin_password: &str,
+        (config, additions, started): (MysqlConfig, Additions, Started),
+        lacks_memory_rows: bool,
+        (admin, admin_password): (AdminAccount, &str),
     ) -> RunningMysql {
         let flavour = install.flavour;
+        let connection = || AdminConnection::new(flavour, &paths.socket(), admin_password);
         RunningMysql {
-            admin: AdminConnection::new(flavour, &paths.socket(), admin_password),
-            log_admin: AdminConnection::new(flavour, &paths.socket(), admin_password),
+            admin: connection(),
+            log_admin: connection(),
+            account_watch: AccountWatch::new(admin, connection()),
             started_with: config.parameters.clone(),
             config: Mutex::new(config),
             additions,
+            started,
+            looked_through: Mutex::new(None),
+            lacks_memory_rows,
             process,
             install,
             paths,
@@ -82,6 +100,28 @@ impl RunningMysql {
             stray: AtomicBool::new(false),
             applying: Mutex::new(None),
         }
+    }
+
+    /// A session of the administrator for what takes long, or holds locks.
+    pub(super) fn session(&self) -> AdminConnection {
+        self.admin.another()
+    }
+
+    /// Writes an option file with which a tool comes in as the administrator.
+    pub(super) fn write_account(&self, file: &Path) -> Result<(), EngineError> {
+        self.account.write_private(file, &self.admin.option_file())
+    }
+
+    pub(super) fn looked_through(&self) -> &Mutex<Option<LookedThrough>> {
+        &self.looked_through
+    }
+
+    pub(super) fn account_watch(&self) -> &AccountWatch {
+        &self.account_watch
+    }
+
+    pub(super) fn started(&self) -> Started {
+        self.started
     }
 
     pub(super) fn applying(&self) -> &Mutex<Option<Applying>> {
@@ -258,6 +298,11 @@ impl RunningMysql {
         let answers = self.flavour().word("rpl_semi_sync_slave_enabled");
         self.run(doing, &format!("SET GLOBAL {answers} = 0"))
             .await?;
+        // Its own values are the right ones from here on.
+        durable::remove(&self.paths.data().join(DIFFERS)).map_err(EngineError::io(doing))?;
+        if self.lacks_memory_rows {
+            memory_tables::empty_all(self).await?;
+        }
         self.run(doing, "SET GLOBAL read_only = 0").await?;
         if let MysqlRole::Writer { replicates, .. } = &mut held.role {
             *replicates = false;

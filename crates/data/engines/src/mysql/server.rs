@@ -3,16 +3,18 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use super::ADMIN_USER;
 use super::additions::Additions;
 use super::catalogue;
 use super::config::MysqlConfig;
 use super::flavour::Flavour;
 use super::install::MysqlInstall;
-use super::password::password_hash;
+use super::log_retention::Started;
+use super::memory_tables;
+use super::own_accounts::AdminAccount;
 use super::paths::MysqlPaths;
 use super::plugin;
 use super::running::{RunningMysql, sql_value};
+use super::writes::UNLOGGED;
 use crate::account::EngineAccount;
 use crate::cgroup::Limits;
 use crate::error::EngineError;
@@ -61,7 +63,8 @@ impl MysqlServer {
     }
 
     /// The member's folder.
-    pub(super) fn paths(&self) -> &MysqlPaths {
+    #[must_use]
+    pub fn paths(&self) -> &MysqlPaths {
         &self.paths
     }
 
@@ -105,7 +108,11 @@ impl MysqlServer {
         paths.empty_tmp(account)?;
         let text = config.render(flavour, paths, &additions)?;
         account.write_private(&paths.config(), &text)?;
-        let first = first_statements(flavour, &config, &additions, admin_password)?;
+        let lacks_rows = config.role.follows()
+            && memory_tables::has_memory_tables(&paths.data())
+                .map_err(EngineError::io("look for MEMORY tables"))?;
+        let admin = AdminAccount::new(flavour, admin_password);
+        let first = first_statements(flavour, &config, &additions, &admin, lacks_rows)?;
         account.write_private(&paths.init_file(), &first)?;
         if flavour == Flavour::Mysql {
             let identity = format!("[auto]\nserver-uuid={}\n", uuid(config.server_id));
@@ -121,6 +128,10 @@ impl MysqlServer {
         }
         command.extend([self.host.install.server.clone().into(), defaults]);
         command.extend(self.host.install.options());
+        if lacks_rows {
+            command.extend(memory_tables::options(flavour));
+        }
+        let started = Started::now(&paths.data());
         let process = EngineProcess::launch(Launch {
             guard: &self.host.guard,
             account,
@@ -140,8 +151,9 @@ impl MysqlServer {
             self.host.install.clone(),
             paths.clone(),
             account.clone(),
-            (config, additions),
-            admin_password,
+            (config, additions, started),
+            lacks_rows,
+            (admin, admin_password),
         ))
     }
 }
@@ -157,25 +169,10 @@ fn first_statements(
     flavour: Flavour,
     config: &MysqlConfig,
     additions: &Additions,
-    password: &str,
+    admin: &AdminAccount,
+    lacks_memory_rows: bool,
 ) -> Result<String, EngineError> {
-    let admin = match flavour {
-        Flavour::Mariadb => {
-            let hash = password_hash(password);
-            format!(
-                "CREATE OR REPLACE USER {ADMIN_USER}@localhost IDENTIFIED BY PASSWORD '{hash}';\n"
-            )
-        }
-        Flavour::Mysql => format!(
-            "CREATE USER IF NOT EXISTS {ADMIN_USER}@localhost IDENTIFIED BY '{password}';\n\
-             ALTER USER {ADMIN_USER}@localhost IDENTIFIED BY '{password}';\n"
-        ),
-    };
-    let mut statements = format!(
-        "SET SESSION sql_log_bin = 0;\n\
-         {admin}\
-         GRANT ALL PRIVILEGES ON *.* TO {ADMIN_USER}@localhost WITH GRANT OPTION;\n"
-    );
+    let mut statements = format!("{UNLOGGED};\n{};\n", admin.statements().join(";\n"));
     if additions.plugins.as_ref().is_some_and(|p| p.aurora) {
         // The function stays in the server's memory when its row is gone, and a dump has nothing of it.
         let function = format!(
@@ -184,6 +181,9 @@ fn first_statements(
             plugin::AURORA_FILE
         );
         statements.push_str(&function);
+    }
+    if lacks_memory_rows {
+        statements.push_str(&memory_tables::open_all(flavour));
     }
     // One that fails ends these statements. Of a time zone, which comes last, a new server may not know the name.
     let set = config.settable(flavour);

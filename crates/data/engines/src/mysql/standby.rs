@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use mysql_async::Row;
 
+use super::accounts::make_certified;
 use super::admin::literal;
 use super::flavour::Flavour;
 use super::running::RunningMysql;
@@ -72,14 +73,7 @@ pub async fn admit_standby(
     let known: Vec<String> = names(&server.ask(DOING, &known).await?);
     let mut changed = false;
     if !known.iter().any(|known| known == user) {
-        let subject = literal(subject)?;
-        let create = format!(
-            "CREATE USER {}@'%' REQUIRE SUBJECT {subject}",
-            literal(user)?
-        );
-        server.run(DOING, &create).await?;
-        let grant = format!("GRANT REPLICATION SLAVE ON *.* TO {}@'%'", literal(user)?);
-        server.run(DOING, &grant).await?;
+        make_certified(server, user, subject).await?;
         changed = true;
     }
     for other in known.iter().filter(|known| *known != user) {

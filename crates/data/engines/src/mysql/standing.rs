@@ -10,8 +10,8 @@ pub(super) const CHARACTER_SET: &str = "utf8mb4";
 
 /// The plugins that a server loads, with semicolons after each.
 pub(super) const LOADED: &str = "plugin_load_add";
-/// MariaDB has semi-synchronous replication built in.
-const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;";
+/// MariaDB has semi-synchronous replication built in. The last one copies the data for snapshots.
+const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;mysql_clone.so;";
 
 type Settings = &'static [(&'static str, &'static str)];
 
@@ -20,6 +20,8 @@ const OWNED: Settings = &[
     // In the first binary log after a start a server looks for what it has to commit or roll back: short ones are read fast.
     ("max_binlog_size", "64M"),
     ("innodb_page_size", PAGE_BYTES),
+    // A server removes old logs as it starts, however long it was off. `log_retention` sets the age once it runs.
+    ("binlog_expire_logs_seconds", "0"),
     ("log_bin", "binlog"),
     ("log_bin_index", "binlog.index"),
     ("relay_log", "relay"),
@@ -51,6 +53,8 @@ const OF_MARIADB: Settings = &[
     ("log_slow_disabled_statements", "slave,sp"),
     ("feedback", "OFF"),
     ("old_passwords", "0"),
+    // Passwords are set by their hashes, which a policy that users have installed cannot judge.
+    ("strict_password_validation", "OFF"),
     // Since 11.4 a server keeps every binary log until a follower has come, which a cluster without readers never sees. Older
     // ones pass over what is `loose` and unknown to them.
     ("loose_slave_connections_needed_for_purge", "0"),
@@ -80,8 +84,6 @@ const DEFAULTS: Settings = &[
     ("character_set_server", CHARACTER_SET),
     // As MySQL has it.
     (EVENT_SCHEDULER, "ON"),
-    // How long a follower may be away before it has to be made anew.
-    ("binlog_expire_logs_seconds", "3600"),
     ("innodb_buffer_pool_size", "134217728"),
     // Rows are logged, so what a function does is too, whatever it says of itself. Otherwise only a superuser makes triggers.
     ("log_bin_trust_function_creators", "ON"),

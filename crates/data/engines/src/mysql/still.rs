@@ -10,9 +10,16 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::admin::{AdminConnection, identifier};
+use super::binlog::log_files;
+use super::copy::{add_log, is_log};
+use super::flavour::Flavour;
 use super::running::RunningMysql;
+use super::standby::NO_SUCH_TABLE;
+use super::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 use crate::account::make_open_dir;
 use crate::error::EngineError;
+use crate::process::blocking;
 
 /// How long a server may take to stand still: its threads finish what the kernel does for them.
 const STAND_MAX: Duration = Duration::from_secs(10);
@@ -60,10 +67,7 @@ fn stands(pid: Pid) -> io::Result<bool> {
 
 impl RunningMysql {
     /// Copies the data folder to `to`. Clients wait meanwhile.
-    ///
-    /// # Errors
-    /// [`EngineError::NotRunning`], [`EngineError::Io`].
-    pub async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
+    pub(super) async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
         let (from, to) = (self.paths().data(), to.to_path_buf());
         let pid = self.process().pid().and_then(|pid| i32::try_from(pid).ok());
         let gone = || EngineError::NotRunning {
@@ -71,9 +75,12 @@ impl RunningMysql {
         };
         let pid = Pid::from_raw(pid.ok_or_else(gone)?);
         let doing = format!("copy {}", from.display());
-        let copying = tokio::task::spawn_blocking(move || -> io::Result<()> {
+        let _locks = self.settle_tables().await?;
+        let copied = blocking(move || {
             let _standing = Standing::begin(pid)?;
-            copy_tree(&from, &to)?;
+            copy_tree(&from, &to, |file| is_log(&from, file))?;
+            let last = log_files(&from)?.pop().unwrap_or_default();
+            add_log(&from, &to, &last, fs::metadata(from.join(&last))?.len())?;
             // Whoever resumes a zone wakes it.
             if stands(pid)? {
                 Ok(())
@@ -81,22 +88,66 @@ impl RunningMysql {
                 Err(io::Error::other("the server resumed while it was copied"))
             }
         });
-        let copied = copying.await.map_err(io::Error::other);
-        copied
-            .and_then(|copied| copied)
-            .map_err(EngineError::io(doing))
+        copied.await.map_err(EngineError::io(doing))
+    }
+
+    /// Waits for statements that change tables without transactions, and holds further ones back while the session lasts. No
+    /// recovery undoes half of such a statement, and the log would bring all of it again.
+    async fn settle_tables(&self) -> Result<AdminConnection, EngineError> {
+        let locks = match self.flavour() {
+            Flavour::Mariadb => ["START", "BLOCK_COMMIT"]
+                .map(|stage| format!("BACKUP STAGE {stage}"))
+                .into(),
+            Flavour::Mysql => match self.tables_without_transactions().await?.join(", ") {
+                none if none.is_empty() => Vec::new(),
+                tables => vec![format!("FLUSH TABLES {tables} WITH READ LOCK")],
+            },
+        };
+        let session = self.session();
+        for sql in std::iter::once(WAIT).chain(locks.iter().map(String::as_str)) {
+            match session.ask("lock the tables for a copy", sql).await {
+                // A client may hold a lock for hours. InnoDB's tables are whole in the copy all the same.
+                Err(error)
+                    if matches!(error.mysql_code(), Some(LOCK_WAIT_TIMEOUT | NO_SUCH_TABLE)) =>
+                {
+                    tracing::warn!(%error, "tables without transactions are copied while they may change");
+                    return Ok(self.session());
+                }
+                locked => locked?,
+            };
+        }
+        Ok(session)
+    }
+
+    /// A MySQL's tables outside InnoDB, by their quoted names, but for the logs that it keeps as tables.
+    pub(super) async fn tables_without_transactions(&self) -> Result<Vec<String>, EngineError> {
+        const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
+            WHERE engine NOT IN ('InnoDB', 'PERFORMANCE_SCHEMA') AND NOT (table_schema = 'mysql' AND engine = 'CSV')";
+        let rows = self
+            .session()
+            .ask("look for tables outside InnoDB", TABLES)
+            .await?;
+        let name = |row| {
+            let (database, table): (String, String) = mysql_async::from_row(row);
+            format!("{}.{}", identifier(&database), identifier(&table))
+        };
+        Ok(rows.into_iter().map(name).collect())
     }
 }
 
-/// Copies files and folders. What the copy itself lies in is not copied.
-pub(super) fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+/// Copies files and folders, but for those that are left out. What the copy itself lies in is not copied.
+pub(super) fn copy_tree(
+    from: &Path,
+    to: &Path,
+    is_left_out: impl Fn(&Path) -> bool,
+) -> io::Result<()> {
     let top = to.to_path_buf();
     let mut waiting: Vec<(PathBuf, PathBuf)> = vec![(from.to_path_buf(), to.to_path_buf())];
     while let Some((from, to)) = waiting.pop() {
         make_open_dir(&to)?;
         for entry in fs::read_dir(from)? {
             let entry = entry?;
-            if top.starts_with(entry.path()) {
+            if top.starts_with(entry.path()) || is_left_out(&entry.path()) {
                 continue;
             }
             let target = to.join(entry.file_name());
@@ -123,7 +174,7 @@ mod tests {
         fs::write(from.join("shop/kept.ibd"), "rows").unwrap();
         let to = from.join("next/data");
         fs::create_dir_all(from.join("next")).unwrap();
-        copy_tree(from, &to).unwrap();
+        copy_tree(from, &to, |_| false).unwrap();
         assert_eq!(
             fs::read_to_string(to.join("shop/kept.ibd")).unwrap(),
             "rows"

@@ -5,23 +5,16 @@
 //! leader lacks. Such transactions are in the last file alone, as a server begins another one when all commits in it are done.
 //! MariaDB does all of this itself (`init_rpl_role`).
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::fs::OpenOptions;
+use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use super::binlog::{Event, LogReader, log_files};
 use super::follow::executed_by;
 use super::gtid_set::GtidSet;
 use super::paths::MysqlPaths;
 use crate::error::EngineError;
-
-const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
-const HEADER_BYTES: usize = 19;
-/// In the flags of a file's first event, as long as the file was not closed.
-const IN_USE: u8 = 1;
-/// What begins a transaction, and the same with a tag, which nobody uses here.
-const GTID_EVENT: u8 = 33;
-const TAGGED_GTID_EVENT: u8 = 42;
 
 /// Has the next start of a server undo what the one at `leader` lacks. A server that ended in good order has nothing to undo.
 ///
@@ -47,84 +40,39 @@ pub async fn undo_unanswered(paths: &MysqlPaths, leader: SocketAddr) -> Result<(
 }
 
 fn last_log(data: &Path) -> io::Result<Option<PathBuf>> {
-    let index = match fs::read_to_string(data.join("binlog.index")) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read?,
-    };
-    let last = index.lines().next_back();
-    let name = last.and_then(|line| line.rsplit('/').next());
-    Ok(name.map(|name| data.join(name)))
+    match log_files(data) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        files => Ok(files?.last().map(|name| data.join(name))),
+    }
 }
 
-/// Where the first transaction begins that is not in the set.
+/// Where the first transaction begins that is not in the set. The server drops a part of an event by itself.
 fn first_beyond(log: &Path, has: &GtidSet) -> io::Result<Option<u64>> {
-    let mut file = File::open(log)?;
-    let mut magic = [0; MAGIC.len()];
-    file.read_exact(&mut magic)?;
-    if magic != MAGIC {
-        return Err(io::Error::other("it is not a binary log"));
-    }
-    let mut at = MAGIC.len() as u64;
-    loop {
-        let mut header = [0; HEADER_BYTES];
-        match file.read_exact(&mut header) {
-            // The server drops a part of an event by itself.
-            Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-            read => read?,
-        }
-        let kind = header[4];
-        let bytes = u32::from_le_bytes([header[9], header[10], header[11], header[12]]);
-        let is_first = at == MAGIC.len() as u64;
-        if (is_first && header[17] & IN_USE == 0)
-            || kind == TAGGED_GTID_EVENT
-            || (bytes as usize) < HEADER_BYTES
-        {
-            return Ok(None);
-        }
-        if kind == GTID_EVENT {
-            // Flags, the server, the number.
-            let mut body = [0; 1 + 16 + 8];
-            match file.read_exact(&mut body) {
-                Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-                read => read?,
-            }
-            let (server, number) = body[1..].split_at(16);
-            let number = number.try_into().map_or(0, u64::from_le_bytes);
-            if !has.contains(&hex::encode(server), number) {
-                return Ok(Some(at));
-            }
-        }
-        at += u64::from(bytes);
-        file.seek(SeekFrom::Start(at))?;
-    }
+    let mut log = LogReader::open(log)?;
+    let has_crashed = matches!(log.next_event()?, Some(Event::Format { in_use: true }));
+    Ok((has_crashed && log.seek_beyond(has)?).then(|| log.position()))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+    use crate::mysql::binlog::{FORMAT, MAGIC, MYSQL_GTID, event};
 
     const OWN: [u8; 16] = [0xab; 16];
-
-    fn event(kind: u8, flags: u8, body: &[u8]) -> Vec<u8> {
-        let mut event = vec![0; HEADER_BYTES];
-        event[4] = kind;
-        let bytes = u32::try_from(HEADER_BYTES + body.len()).unwrap();
-        event[9..13].copy_from_slice(&bytes.to_le_bytes());
-        event[17] = flags;
-        event.extend_from_slice(body);
-        event
-    }
+    const IN_USE: u8 = 1;
 
     /// A log with the transactions 1 to 3; where each begins.
     fn log(flags: u8) -> (tempfile::NamedTempFile, Vec<u64>) {
         let mut bytes = MAGIC.to_vec();
-        bytes.extend(event(15, flags, &[0; 100]));
+        bytes.extend(event(FORMAT, 0, flags, &[0; 100]));
         let mut begins = Vec::new();
         for number in 1..=3_u64 {
             begins.push(bytes.len() as u64);
-            let body = [&[0][..], &OWN, &number.to_le_bytes(), &[9; 20]].concat();
-            bytes.extend(event(GTID_EVENT, 0, &body));
-            bytes.extend(event(2, 0, b"BEGIN"));
+            let body = [&[0][..], &OWN, &number.to_le_bytes(), &[9; 24]].concat();
+            bytes.extend(event(MYSQL_GTID, 0, 0, &body));
+            bytes.extend(event(2, 0, 0, b"BEGIN"));
         }
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(file.path(), bytes).unwrap();

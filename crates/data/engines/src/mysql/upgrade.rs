@@ -11,13 +11,14 @@ use super::flavour::Flavour;
 use super::install::MysqlVersion;
 use super::password::{NATIVE, PasswordHash};
 use super::paths::MysqlPaths;
-use super::replay::{START_MAX, STOP_MAX, write_account};
+use super::replay::{START_MAX, STOP_MAX};
 use super::running::RunningMysql;
 use super::server::MysqlServer;
 use super::still::copy_tree;
 use super::tools::{option, run_beside};
 use crate::durable;
 use crate::error::EngineError;
+use crate::process::blocking;
 
 /// The first version without accounts of the older kind.
 const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
@@ -99,11 +100,8 @@ impl MysqlUpgrade {
     pub async fn bring_over(&self, admin_password: &str) -> Result<(), EngineError> {
         let (from, to) = (self.from.data(), self.later.paths().data());
         let doing = format!("copy {}", from.display());
-        let copying = tokio::task::spawn_blocking(move || copy_tree(&from, &to));
-        let copied = copying.await.map_err(std::io::Error::other);
-        copied
-            .and_then(|copied| copied)
-            .map_err(EngineError::io(doing))?;
+        let copied = blocking(move || copy_tree(&from, &to, |_| false)).await;
+        copied.map_err(EngineError::io(doing))?;
         self.later
             .account()
             .chown_tree(&self.later.paths().data())?;
@@ -111,7 +109,8 @@ impl MysqlUpgrade {
         let running = self.later.launch(config, admin_password).await?;
         running.wait_ready(START_MAX).await?;
         if self.later.host().install.flavour == Flavour::Mariadb {
-            let account = write_account(&self.later, admin_password)?;
+            let account = self.later.paths().root().join("upgrade.cnf");
+            running.write_account(&account)?;
             let tool = self.later.host().install.program(MARIADB_TOOL);
             let command: Vec<OsString> = vec![tool.into(), option("defaults-file", &account)];
             run_beside(self.later.host(), self.later.paths(), MARIADB_TOOL, command).await?;
@@ -122,10 +121,7 @@ impl MysqlUpgrade {
         running.process().stop(STOP_MAX).await?;
         // The server has synced what it changed, and nobody the rest of the copy.
         let data = self.later.paths().data();
-        let syncing = tokio::task::spawn_blocking(move || durable::sync_below(&data));
-        let synced = syncing.await.map_err(std::io::Error::other);
-        synced
-            .and_then(|synced| synced)
-            .map_err(EngineError::io("sync the copy"))
+        let synced = blocking(move || durable::sync_below(&data)).await;
+        synced.map_err(EngineError::io("sync the copy"))
     }
 }

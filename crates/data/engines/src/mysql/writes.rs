@@ -13,11 +13,11 @@ use crate::error::EngineError;
 pub const FREE_STORAGE_ROLE: &str = "rds_free_storage";
 
 /// How long the server waits for what clients write before that is ended. New writes wait meanwhile.
-const WAIT: &str = "SET SESSION lock_wait_timeout = 1";
+pub(super) const WAIT: &str = "SET SESSION lock_wait_timeout = 1";
 /// What is done for this server alone.
 pub(super) const UNLOGGED: &str = "SET SESSION sql_log_bin = 0";
 /// MySQL's code for a lock that was not had in time.
-const LOCK_WAIT_TIMEOUT: u16 = 1205;
+pub(super) const LOCK_WAIT_TIMEOUT: u16 = 1205;
 
 impl RunningMysql {
     /// Has clients read only, but for a master user that takes the role. False while what they wrote before is being ended: ask

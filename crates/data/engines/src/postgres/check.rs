@@ -17,8 +17,9 @@ const TABLES: &str = "SELECT format('%s, page %s: %s', c.oid::regclass, v.blkno,
       FROM pg_class c JOIN pg_am a ON a.oid = c.relam AND a.amname = 'heap',
            LATERAL quorate_check.verify_heapam(c.oid, check_toast => true) v
      WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' LIMIT 1";
+/// The index of a partitioned table has no pages of its own.
 const INDEXES: &str = "SELECT quorate_check.bt_index_check(i.indexrelid)
-      FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid AND c.relpersistence = 'p'
+      FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid AND c.relpersistence = 'p' AND c.relkind = 'i'
            JOIN pg_am a ON a.oid = c.relam AND a.amname = 'btree'
      WHERE i.indisready AND i.indisvalid";
 

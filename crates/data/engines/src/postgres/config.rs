@@ -116,6 +116,13 @@ impl PostgresConfig {
         Ok(text)
     }
 
+    /// Whether the log has what logical replication needs.
+    #[must_use]
+    pub fn is_logical(&self) -> bool {
+        let logical = self.parameters.get("rds.logical_replication");
+        logical.is_some_and(|v| matches!(v.as_str(), "1" | "on" | "true" | "yes"))
+    }
+
     /// The settings that no parameter overrides.
     fn owned(&self, paths: &MemberPaths) -> BTreeMap<&'static str, String> {
         let path = |path: &Path| path.to_string_lossy().into_owned();
@@ -148,8 +155,7 @@ impl PostgresConfig {
         .into_iter()
         .map(|(name, value)| (name, value.to_owned()))
         .collect();
-        let logical = self.parameters.get("rds.logical_replication");
-        let logical = logical.is_some_and(|v| matches!(v.as_str(), "1" | "on" | "true" | "yes"));
+        let logical = self.is_logical();
         owned.insert(
             "wal_level",
             String::from(if logical { "logical" } else { "replica" }),

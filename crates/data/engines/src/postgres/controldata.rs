@@ -31,6 +31,18 @@ const FLOORS: [(&str, &str); 4] = [
     ("max_locks_per_xact setting", "max_locks_per_transaction"),
 ];
 
+/// Raises settings to at least these numbers.
+pub fn raise_to(settings: &mut BTreeMap<String, String>, floors: &BTreeMap<String, u64>) {
+    for (name, floor) in floors {
+        let own = settings
+            .get(name)
+            .and_then(|value| value.parse::<u64>().ok());
+        if own.is_none_or(|own| own < *floor) {
+            settings.insert(name.clone(), floor.to_string());
+        }
+    }
+}
+
 impl ControlData {
     /// Whether the server was stopped in order.
     #[must_use]

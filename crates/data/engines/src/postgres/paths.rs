@@ -86,6 +86,15 @@ impl MemberPaths {
             .map_err(EngineError::io(format!("measure {}", data.display())))
     }
 
+    /// Whether a start may find prepared transactions: some were there at the last checkpoint, or the data is a backup whose log
+    /// is not replayed yet.
+    #[must_use]
+    pub fn may_have_prepared(&self) -> bool {
+        let prepared = fs::read_dir(self.data().join("pg_twophase"));
+        prepared.is_ok_and(|mut files| files.next().is_some())
+            || self.data().join("backup_label").exists()
+    }
+
     /// Where a base backup grows until it is whole.
     #[must_use]
     pub fn copying(&self) -> PathBuf {

@@ -56,6 +56,17 @@ impl Ancestry {
             .map_or(TimelineId(1), |(timeline, _)| *timeline)
     }
 
+    /// The name of the file in which a segment lies.
+    pub(super) fn segment_file(&self, segment: u64, segment_bytes: u64) -> String {
+        let timeline = self.of_segment(segment, segment_bytes).0;
+        let per_id = (1 << 32) / segment_bytes;
+        format!(
+            "{timeline:08X}{:08X}{:08X}",
+            segment / per_id,
+            segment % per_id
+        )
+    }
+
     /// The files' parts from `after` to `end`, and up to where they reach: at most so many bytes. What the files of another
     /// timeline have begins with their segment. None when the history has never been at `after`.
     pub(super) fn parts(
@@ -83,14 +94,8 @@ impl Ancestry {
             let segment = at / segment_bytes;
             timeline = self.of_segment(segment, segment_bytes);
             let until = end.0.min((segment + 1) * segment_bytes);
-            let per_id = (1 << 32) / segment_bytes;
             parts.push(SegmentPart {
-                file: format!(
-                    "{:08X}{:08X}{:08X}",
-                    timeline.0,
-                    segment / per_id,
-                    segment % per_id
-                ),
+                file: self.segment_file(segment, segment_bytes),
                 at: at % segment_bytes,
                 bytes: until - at,
             });

@@ -105,6 +105,7 @@ impl Member {
         if self.crash_on_order().await || self.keep_password(look, &server).await? {
             return Ok(Progress::Done);
         }
+        server.keep_logs().await?;
         if look.cluster().followed().is_none() {
             server
                 .keep_configuration(&look.cluster().resource_id)

@@ -26,12 +26,15 @@ use crate::agent::log_source::LogSource;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::api::resource_id;
-use crate::model::{Archiver, Instance, InstanceBackup, LogOffset, LogPlace};
+use crate::events::instance_event;
+use crate::model::{Archiver, EventCategory, Instance, InstanceBackup, LogOffset, LogPlace};
 
 /// Time between two looks at what was logged.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// Pause after a failure.
 const PAUSE: Duration = Duration::from_secs(10);
+/// Pause before another chain begins: a cause that lasts must not make a flood of them.
+const PAUSE_AFTER_GAP: Duration = Duration::from_secs(1);
 /// How many files a folder of the archive has: old log goes by folders.
 const FOLDER_FILES_MAX: u64 = 512;
 /// How far the archive may be behind before what it lacks is given up.
@@ -58,6 +61,8 @@ enum ArchiverError {
     Piece(#[from] PieceError),
     #[error("another engine is the primary")]
     Overruled,
+    #[error("the archived log has a gap")]
+    ChainEnded,
     #[error("the attempt ended: {0}")]
     Ended(#[from] tokio::task::JoinError),
 }
@@ -68,7 +73,9 @@ impl ArchiverError {
         matches!(
             self,
             ArchiverError::Piece(PieceError::Gone(_))
-                | ArchiverError::Engine(EngineError::Unexpected { .. })
+                | ArchiverError::Engine(
+                    EngineError::LogGap { .. } | EngineError::Unexpected { .. }
+                )
         )
     }
 }
@@ -91,11 +98,26 @@ struct Run {
     offset: LogOffset,
     /// Up to where the log is archived.
     at: LogPlace,
+    /// All that was acknowledged before this is archived; none before the chain's first file.
+    until: Option<UnixMillis>,
     /// What the engine said of its transactions when it was last archived.
     ended: String,
 }
 
 impl Member {
+    /// The moment before which all of the instance's log is archived; none where no archive waits for it.
+    pub(super) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
+        let backup = self
+            .host
+            .catalog
+            .view()
+            .read::<InstanceBackup>(&self.resource_id)?;
+        let chains = backup
+            .map(|backup| backup.record.chains)
+            .unwrap_or_default();
+        Ok(quorate_backup::open_chain(&chains).map(|chain| chain.until))
+    }
+
     /// Has the log of the engine that leads archived, where its instance is backed up.
     pub(crate) fn keep_archiving(&mut self, look: &Look) -> Result<(), EngineError> {
         let archive = self
@@ -138,6 +160,8 @@ impl Member {
                 };
                 match ended {
                     Err(ArchiverError::Overruled) => return,
+                    // The sooner the next chain begins, the less cannot be restored.
+                    Err(ArchiverError::ChainEnded) => continue,
                     Err(error) => {
                         tracing::warn!(resource = %own_id, %error, "the log is not archived")
                     }
@@ -179,6 +203,7 @@ impl Run {
             number: 0,
             offset: backup.next_offset(),
             at,
+            until: quorate_backup::open_chain(&backup.chains).map(|chain| chain.until),
             ended: String::new(),
         };
         if begins {
@@ -202,14 +227,33 @@ impl Run {
             if let Err(error) = &looked
                 && (error.is_gap() || self.is_behind().await?)
             {
-                let why = error.to_string();
-                tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
-                self.tell(|backup| quorate_backup::end_chain(&mut backup.chains, &why))
-                    .await?;
+                self.end_chain(&error.to_string()).await?;
+                tokio::time::sleep(PAUSE_AFTER_GAP).await;
+                return Err(ArchiverError::ChainEnded);
             }
             looked?;
             tokio::time::sleep(LOOK_EVERY).await;
         }
+    }
+
+    /// Records that the log cannot be continued, and tells the instance's users.
+    async fn end_chain(&self, why: &str) -> Result<(), ArchiverError> {
+        tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
+        self.tell(|backup| quorate_backup::end_chain(&mut backup.chains, why))
+            .await?;
+        let Some(look) = Look::at(&self.host.catalog, &self.resource_id)? else {
+            return Ok(());
+        };
+        let message = format!(
+            "The archived log has a gap ({why}). Times from now until the next automated snapshot cannot be restored"
+        );
+        let (now, owner) = (UnixMillis::now(), &self.host.config.owner);
+        let (id, event) = instance_event(now, owner, look.id(), &message, EventCategory::Backup);
+        self.host
+            .catalog
+            .commit(Txn::new().put(&id, &event))
+            .await?;
+        Ok(())
     }
 
     /// Archives what was logged since the last look.
@@ -217,9 +261,10 @@ impl Run {
         let now = UnixMillis::now();
         let ended = self.source.ended().await?;
         if ended == self.ended {
-            return self
-                .tell(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
-                .await;
+            self.tell(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
+                .await?;
+            self.until = Some(now);
+            return Ok(());
         }
         let (end, ended) = self.source.mark().await?;
         loop {
@@ -272,6 +317,7 @@ impl Run {
             of: self.resource_id.clone(),
             number: file.number,
             marked_at,
+            follows: self.until,
             left_at: what.left_at,
             slices: what.parts.iter().map(slice).collect(),
         };
@@ -297,6 +343,7 @@ impl Run {
         self.tell(|backup| backup.add(&file, &what.end, now))
             .await?;
         self.number += 1;
+        self.until = self.until.max(Some(until));
         self.offset = file.end;
         self.at = what.end;
         Ok(())
@@ -305,7 +352,7 @@ impl Run {
     /// Whether so much waits for the archive that it is given up.
     async fn is_behind(&self) -> Result<bool, ArchiverError> {
         let (end, _) = self.source.mark().await?;
-        let is_behind = self.source.bytes_between(&self.at, &end) > BEHIND_BYTES_MAX;
+        let is_behind = self.source.bytes_between(&self.at, &end)? > BEHIND_BYTES_MAX;
         if is_behind {
             self.source.release(&end).await?;
         }

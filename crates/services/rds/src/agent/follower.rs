@@ -15,7 +15,9 @@ use crate::agent::server::Server;
 use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::decide::renewal::{RenewalStep, decide_standby_renewal};
 use crate::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
-use crate::model::{EngineState, MemberReport, MemberState, Order, ParametersApplied, Role};
+use crate::model::{
+    EngineState, MemberReport, MemberState, Order, ParametersApplied, Role, Takeover,
+};
 use crate::parameters::falls_short;
 
 impl Member {
@@ -51,6 +53,7 @@ impl Member {
             storage_full: self.storage_full,
             detail: self.tries.trouble.clone().or(self.starts.trouble.clone()),
             data: self.data_report(),
+            takeover: Takeover::default(),
         });
         if let Some(upstream) = &facts.upstream
             && self.keep_upstream(look, &server, upstream).await?

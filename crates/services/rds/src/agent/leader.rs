@@ -9,7 +9,7 @@ use quorate_engines::EngineError;
 use quorate_engines::postgres::{
     ARCHIVE_SLOT, Bootstrap, RunningPostgres, bootstrap, create_slot, drop_slot,
     keep_password_users, pending_restart, renew_roles, replication_peers, server_state,
-    set_master_password, slots,
+    set_master_password, slots, unreplicated,
 };
 
 use crate::agent::archiver::is_archived;
@@ -21,7 +21,7 @@ use crate::agent::server::Server;
 use crate::agent::settings::{replica_slot, standby_slot};
 use crate::model::{
     EngineState, EventCategory, Instance, MemberReport, MemberState, Order, ParametersApplied,
-    Status,
+    Status, Takeover,
 };
 use crate::parameters::host_memory_bytes;
 
@@ -76,6 +76,9 @@ impl Member {
         self.storage_full = has_no_room(&self.paths.data());
         self.watch_data(look).await;
         self.tell_leading(look);
+        if self.renews_in_place(look, server).await? {
+            return Ok(Progress::Done);
+        }
         let state = server_state(&admin).await?;
         let peers = replication_peers(&admin).await?;
         if self
@@ -98,6 +101,33 @@ impl Member {
         Ok(Progress::Steady)
     }
 
+    /// Takes a new class or version by a restart where a hand-over would lose something. True when that was ordered.
+    ///
+    /// This comes before the renewed standby is declared in sync, which is what the hand-over waits for.
+    async fn renews_in_place(
+        &self,
+        look: &Look,
+        server: &RunningPostgres,
+    ) -> Result<bool, StepError> {
+        if look.instance().order != Some(Order::HandOver) {
+            return Ok(false);
+        }
+        let Some(kept) = unreplicated(server).await? else {
+            return Ok(false);
+        };
+        let message = format!(
+            "The primary restarts in place with the new class or version, to keep its {kept}"
+        );
+        let told = Some((message.as_str(), EventCategory::Maintenance));
+        look.change(&self.host, told, |instance| {
+            if instance.order == Some(Order::HandOver) {
+                instance.order = Some(Order::Reboot);
+            }
+        })
+        .await?;
+        Ok(true)
+    }
+
     /// The running engine, where it is a PostgreSQL.
     pub(crate) fn server(&self) -> Option<Arc<RunningPostgres>> {
         match &self.engine.as_ref()?.server {
@@ -116,6 +146,7 @@ impl Member {
             storage_full: self.storage_full,
             detail: self.starts.trouble.clone(),
             data: self.data_report(),
+            takeover: Takeover::default(),
         });
     }
 
@@ -167,6 +198,10 @@ impl Member {
         .await?;
         self.rebooting = false;
         self.restarts_as = None;
+        if completed && let Some(warning) = server.warning_for_log_readers().await? {
+            look.tell(&self.host, warning, EventCategory::Notification)
+                .await?;
+        }
         Ok(())
     }
 

@@ -83,18 +83,25 @@ impl LogSource {
             (Server::Postgres(server), LogPlace::Postgres(place)) => {
                 server.release_log(place.position).await
             }
-            // It keeps its log for so long, whoever needs it.
+            // The member's agent tells it how long to keep its log.
             _ => Ok(()),
         }
     }
 
     /// How much an engine keeps for an archive that has the log up to `archived`.
-    pub(super) fn bytes_between(&self, archived: &LogPlace, end: &LogPlace) -> u64 {
-        match (archived, end) {
-            (LogPlace::Postgres(archived), LogPlace::Postgres(end)) => {
-                end.position.bytes_since(archived.position)
+    pub(super) fn bytes_between(
+        &self,
+        archived: &LogPlace,
+        end: &LogPlace,
+    ) -> Result<u64, EngineError> {
+        match (&self.server, archived, end) {
+            (_, LogPlace::Postgres(archived), LogPlace::Postgres(end)) => {
+                Ok(end.position.bytes_since(archived.position))
             }
-            _ => 0,
+            (Server::Mysql(server), LogPlace::Mariadb(archived), _) => {
+                server.held_back_bytes(archived)
+            }
+            _ => Ok(0),
         }
     }
 }

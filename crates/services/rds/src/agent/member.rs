@@ -24,9 +24,10 @@ use crate::agent::storage::DataWatch;
 use crate::agent::sync::SyncWatch;
 use crate::agent::upgrading::Upgrading;
 use crate::agent::versions::TakenVersion;
+use crate::decide::backlog::Backlog;
 use crate::decide::member::MemberStep;
 use crate::decide::stream::StreamWatch;
-use crate::model::{DataReport, EngineState, MemberReport};
+use crate::model::{DataReport, EngineState, MemberReport, Takeover};
 
 /// The running engine of a member.
 pub(crate) struct Engine {
@@ -137,6 +138,7 @@ pub(crate) struct Member {
     pub(crate) sync: SyncWatch,
     /// Whether a follower has a stream.
     pub(crate) stream: StreamWatch,
+    pub(crate) backlog: Backlog,
     /// A copy that is to replace the present one.
     pub(crate) fresh: Option<Growing>,
     /// A snapshot that is being taken.
@@ -169,6 +171,7 @@ impl Member {
             storage_full: false,
             detail: None,
             data: DataReport::default(),
+            takeover: Takeover::default(),
         };
         Member {
             lease: host.lease.watch(),
@@ -181,6 +184,7 @@ impl Member {
             data: DataWatch::default(),
             sync: SyncWatch::default(),
             stream: StreamWatch::default(),
+            backlog: Backlog::default(),
             fresh: None,
             taking: None,
             upgrading: None,
@@ -239,6 +243,7 @@ impl Member {
         let old = &self.report;
         let urgent = (report.engine, report.epoch) != (old.engine, old.epoch)
             || report.detail.is_some() != old.detail.is_some()
+            || report.takeover != old.takeover
             || report.data.reads_only != old.data.reads_only;
         let bytes = serde_json::to_vec(&report).expect("reports are plain data");
         self.host

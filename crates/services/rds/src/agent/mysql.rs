@@ -10,10 +10,12 @@ use quorate_engines::EngineError;
 use quorate_engines::mysql::{
     Bootstrap, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer, Pair, PasswordHash,
     REPLICATION_USER, RunningMysql, bootstrap, install_in_place, keep_configuration,
-    keep_external_source, note_disabled_events, server_id, set_audit, set_master_password,
+    keep_external_source, keep_logs, keep_own_accounts, note_disabled_events, server_id, set_audit,
+    set_master_password,
 };
 use quorate_region::EngineIssuer;
 
+use crate::agent::archiver::is_archived;
 use crate::agent::driver::StepError;
 use crate::agent::leader::has_no_room;
 use crate::agent::look::Look;
@@ -23,7 +25,7 @@ use crate::agent::starts::{START_TIMEOUT, Start, limits};
 use crate::agent::versions::TakenVersion;
 use crate::catalogue::{AuditSetting, Program, audit_settings};
 use crate::decide::member::CopyFacts;
-use crate::model::{ParametersApplied, Role};
+use crate::model::{EventCategory, ParametersApplied, Role};
 
 /// Bytes of the administrator's password, which each start makes anew.
 const ADMIN_PASSWORD_BYTES: usize = 24;
@@ -34,6 +36,16 @@ pub fn admin_password() -> String {
     let mut bytes = [0; ADMIN_PASSWORD_BYTES];
     rand::rng().fill_bytes(&mut bytes);
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn first_accounts(look: &Look) -> Result<Bootstrap, EngineError> {
+    let settings = &look.instance().settings;
+    Ok(Bootstrap {
+        master_user: settings.master_username.clone(),
+        master_hash: PasswordHash::parse(settings.master_verifier.expose())?,
+        follower_subject: EngineIssuer::client_subject(REPLICATION_USER),
+        database: settings.db_name.clone(),
+    })
 }
 
 impl Member {
@@ -120,14 +132,7 @@ impl Member {
         look: &Look,
         server: &RunningMysql,
     ) -> Result<(), StepError> {
-        let settings = &look.instance().settings;
-        let want = Bootstrap {
-            master_user: settings.master_username.clone(),
-            master_hash: PasswordHash::parse(settings.master_verifier.expose())?,
-            follower_subject: EngineIssuer::client_subject(REPLICATION_USER),
-            database: settings.db_name.clone(),
-        };
-        Ok(bootstrap(server, &want).await?)
+        Ok(bootstrap(server, &first_accounts(look)?).await?)
     }
 
     /// What is left of a round of a server that leads: parameters and credentials as asked.
@@ -149,6 +154,11 @@ impl Member {
         if self.keep_mysql_in_step(look, server).await? {
             return Ok(Progress::Done);
         }
+        if keep_own_accounts(server, Some(&first_accounts(look)?)).await? {
+            let message = "The accounts that Quorate needs in the database were removed or changed, and have been restored";
+            look.tell(&self.host, message, EventCategory::Notification)
+                .await?;
+        }
         if self.keep_mysql_writes(look, server).await?
             || self.keep_mysql_parameters(look, server).await?
         {
@@ -162,8 +172,12 @@ impl Member {
         }
         self.keep_audit(look, server).await?;
         keep_configuration(server).await?;
+        keep_logs(server, self.archived_until()?).await?;
         keep_external_source(server, &self.resource_id).await?;
-        if !look.replicas.is_empty() || look.instance().topology.followers().next().is_some() {
+        let has_copies =
+            !look.replicas.is_empty() || look.instance().topology.followers().next().is_some();
+        // A restore applies the log as a follower does.
+        if has_copies || is_archived(look.instance()) {
             note_disabled_events(server).await?;
         }
         Ok(Progress::Steady)

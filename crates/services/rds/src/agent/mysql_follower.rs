@@ -1,15 +1,15 @@
-//! A MySQL or MariaDB that follows: an instance's standby, or the engine of a read replica. It begins with what the agent of its source
-//! puts into the archive for it, and follows the source's binary log by GTID from there.
+//! A MySQL or MariaDB that follows: an instance's standby, or the engine of a read replica. It follows its source's binary log by
+//! GTID, from where its seed ends (`mysql_seed`).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_base::UnixMillis;
-use quorate_control::{Progress, Txn, retry};
+use quorate_control::Progress;
 use quorate_engines::EngineError;
 use quorate_engines::mysql::{
-    FollowState, RunningMysql, Source, Trouble, apply_received, apply_rest, follow, follow_state,
-    keep_configuration, stand_alone, undo_unanswered,
+    FollowState, RunningMysql, Source, Trouble, UNREPEATABLE, apply_received, apply_rest,
+    differs_from_source, follow, follow_state, keep_configuration, keep_logs, keep_own_accounts,
+    resume_receiving, stand_alone, undo_unanswered,
 };
 use quorate_engines::postgres::{MemberMarker, MemberRole, StopMode};
 
@@ -19,12 +19,10 @@ use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::server::Server;
 use crate::agent::sync::SyncWatch;
-use crate::api::resource_id;
-use crate::catalogue::{Program, major_of};
-use crate::clusters::model::SnapshotStatus;
+use crate::catalogue::Program;
 use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::decide::stream::STREAM_TIMEOUT;
-use crate::model::{EngineState, MemberReport, MemberState, Restore, Snapshot};
+use crate::model::{EngineState, EventCategory, MemberReport, MemberState, Order, Takeover};
 
 /// MariaDB's code for a place in the log that the source does not have, or not any more.
 const NOT_THERE: u32 = 1236;
@@ -32,105 +30,6 @@ const NOT_THERE: u32 = 1236;
 const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Member {
-    /// Lays down what the source has, once that is in the archive. A copy that is there stays until then, and its engine may
-    /// run on it.
-    pub(super) async fn seed(
-        &mut self,
-        look: &Look,
-        from: &UpstreamFacts,
-    ) -> Result<Progress, StepError> {
-        let source = match (&look.source, &look.instance().source) {
-            (Some(source), Some(id)) => (id.as_str(), source),
-            (None, Some(_)) => return Ok(Progress::Waiting),
-            (_, None) => (look.id(), look.instance()),
-        };
-        let (own, others) = (&look.instance().settings, &source.1.settings);
-        if major_of(&own.engine_version) != major_of(&others.engine_version) {
-            return Err(StepError::Host(format!(
-                "it cannot continue from its position, and it needs the data of {}, which has version {}: create another replica",
-                source.0, others.engine_version
-            )));
-        }
-        let catalog = &self.host.catalog;
-        let taken_for = self.seeded(look);
-        let id = format!("seed:{taken_for}");
-        let Some(stored) = catalog.read::<Snapshot>(&id).await? else {
-            let (name, source) = source;
-            let resource = resource_id("dbsnapshot");
-            let seed = Snapshot {
-                replica: Some(taken_for),
-                ..Snapshot::of(name, source, resource, UnixMillis::now())
-            };
-            catalog.commit(Txn::new().insert(&id, &seed)).await?;
-            return Ok(Progress::Waiting);
-        };
-        match (stored.record.status, &stored.record.object) {
-            (SnapshotStatus::Available, Some(object)) => {
-                let restore = Restore {
-                    snapshot: id.clone(),
-                    object: object.clone(),
-                    log: None,
-                };
-                let replaces = self.mysql_paths()?.holds_data();
-                self.begin_with(look, from, &restore, replaces).await?;
-                self.end_seed(&id).await?;
-                Ok(Progress::Done)
-            }
-            (SnapshotStatus::Failed, _) => {
-                // Another one is made once this is gone.
-                self.end_seed(&id).await?;
-                Err(StepError::Host(format!(
-                    "the node of {} could not write its data to the archive: see that node's log",
-                    source.0
-                )))
-            }
-            _ => Ok(Progress::Waiting),
-        }
-    }
-
-    /// What a seed is taken for: a replica, or one life of a standby.
-    fn seeded(&self, look: &Look) -> String {
-        let copy = look.instance().copy_name(&self.host.config.node);
-        copy.filter(|_| look.instance().source.is_none())
-            .unwrap_or_else(|| self.resource_id.clone())
-    }
-
-    /// Lays down a seed, in the place of another copy where that is there.
-    async fn begin_with(
-        &mut self,
-        look: &Look,
-        from: &UpstreamFacts,
-        seed: &Restore,
-        replaces: bool,
-    ) -> Result<(), StepError> {
-        self.prepare_folder()?;
-        self.fetch(seed).await?;
-        let role = if look.instance().source.is_some() {
-            MemberRole::Replica
-        } else {
-            MemberRole::Standby
-        };
-        if !replaces {
-            self.paths.take_image()?;
-            return Ok(self.mark(look, &from.lineage, role)?);
-        }
-        // From here on the present copy promises nothing to anybody.
-        self.end_engine(StopMode::Fast).await;
-        let Some(incarnation) = self.begin_another_life(look).await? else {
-            return Ok(self.paths.discard_image()?);
-        };
-        self.paths.take_image()?;
-        let marker = MemberMarker {
-            resource: from.lineage.resource_id.clone(),
-            incarnation: incarnation.to_string(),
-            epoch: from.lineage.epoch,
-            role,
-        };
-        marker.write(&self.paths, &self.host.account)?;
-        self.starts.came_up();
-        Ok(())
-    }
-
     /// Has a server that led follow the one that leads now. What nobody had answered for is undone as it starts; what it has
     /// beyond that its primary refuses (see `watch_mysql_stream`).
     pub(super) async fn return_to(
@@ -154,23 +53,6 @@ impl Member {
             Ok(()) => Ok(self.mark(look, &to.lineage, MemberRole::Standby)?),
             Err(error) => Err(error),
         }
-    }
-
-    async fn end_seed(&self, id: &str) -> Result<(), StepError> {
-        let ended = retry(|| async {
-            let seed = self.host.catalog.read::<Snapshot>(id).await?;
-            // The controller removes what was taken for a life that is over.
-            let Some(seed) = seed.filter(|s| s.record.status != SnapshotStatus::Deleting) else {
-                return Ok(());
-            };
-            let gone = Snapshot {
-                status: SnapshotStatus::Deleting,
-                ..seed.record.clone()
-            };
-            let txn = Txn::new().replace(&seed, &gone);
-            self.host.catalog.commit(txn).await.map(|_| ())
-        });
-        Ok(ended.await?)
     }
 
     /// One round: follow the right source, with the right parameters, and say how far behind.
@@ -198,6 +80,13 @@ impl Member {
             has_no_room_to_lead(&self.paths.data())
         };
         self.watch_data(look).await;
+        // After the state was read: a standby that has applied everything is not ready before this has been looked at.
+        let differs = differs_from_source(server).await?;
+        let mut takeover = self
+            .watch_takeover(look, state.filter(|_| !is_replica))
+            .await?;
+        takeover.waits |= differs;
+        let renewal = differs.then(|| format!("it is copied afresh: {UNREPEATABLE}"));
         self.tell(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
@@ -205,7 +94,8 @@ impl Member {
             lag_bytes: None,
             lag_ms: state.and_then(lag_ms),
             storage_full: self.storage_full,
-            detail: trouble(state).or(self.starts.trouble.clone()),
+            takeover,
+            detail: renewal.or(trouble(state)).or(self.starts.trouble.clone()),
             data: self.data_report(),
         });
         if let Some(upstream) = &facts.upstream
@@ -233,12 +123,64 @@ impl Member {
         } else {
             self.give_mysql_parameters(look, server).await?;
         }
+        keep_own_accounts(server, None).await?;
+        // After a failover the archive goes on in a standby's log.
+        keep_logs(server, self.archived_until()?).await?;
+        if let Some(upstream) = facts.upstream.as_ref().filter(|_| differs) {
+            return self.seed(look, upstream).await;
+        }
+        self.keep_receiving(look, facts, server, state).await
+    }
+
+    /// Has a follower without a stream reconnect, or begin anew where that cannot help.
+    async fn keep_receiving(
+        &mut self,
+        look: &Look,
+        facts: &MemberFacts,
+        server: &RunningMysql,
+        state: Option<FollowState>,
+    ) -> Result<Progress, StepError> {
+        let streaming = state.is_some_and(|state| state.streaming);
+        let trouble = state.and_then(|state| state.trouble);
+        if matches!(trouble, Some(Trouble::Receiving(code)) if code != NOT_THERE) {
+            let (_, silent_for) =
+                self.stream
+                    .look(streaming, facts.upstream.is_some(), Instant::now());
+            if silent_for >= STREAM_TIMEOUT {
+                resume_receiving(server).await?;
+                self.stream.started();
+            }
+        }
         let is_hopeless = matches!(
-            state.and_then(|state| state.trouble),
+            trouble,
             Some(Trouble::Applying(_) | Trouble::Receiving(NOT_THERE))
         );
         self.watch_mysql_stream(look, facts, streaming, is_hopeless)
             .await
+    }
+
+    /// How soon a standby could serve. Its users are told when that comes to be long.
+    async fn watch_takeover(
+        &mut self,
+        look: &Look,
+        state: Option<FollowState>,
+    ) -> Result<Takeover, StepError> {
+        let Some(state) = state else {
+            return Ok(Takeover::default());
+        };
+        let is_ordered = matches!(
+            look.instance().order,
+            Some(Order::RebootWithFailover | Order::HandOver)
+        );
+        let behind_s = state.seconds.filter(|_| !state.caught_up);
+        let takeover = self.backlog.look(behind_s, is_ordered, Instant::now());
+        if takeover.is_slow && !self.report.takeover.is_slow {
+            let message = "The standby has all commits, but is far behind in applying them: a planned failover waits for it, and \
+                           after a failure clients would. Large changes of tables without a primary key are the usual cause";
+            look.tell(&self.host, message, EventCategory::Notification)
+                .await?;
+        }
+        Ok(takeover)
     }
 
     /// Has the server follow its source where that is now. True while something is left to do for that.

@@ -2,17 +2,15 @@
 //!
 //! A server of its own does it, which no client reaches and no event of a user's wakes, before the copy takes its place.
 
-use std::path::{Path, PathBuf};
-
-use quorate_archive::{Archive, ObjectName};
-use quorate_backup::{PieceHeader, PieceReader};
-use quorate_engines::EngineError;
 use quorate_engines::mysql::{
-    self, BinlogLeg, MysqlConfig, MysqlPaths, MysqlRole, MysqlServer, Pair, server_id,
+    self, MysqlConfig, MysqlPaths, MysqlRole, MysqlServer, Pair, server_id,
 };
-use quorate_engines::postgres::{self, MemberPaths, PostgresConfig, PostgresServer, PostgresTools};
+use quorate_engines::postgres::{
+    self, ControlData, MemberPaths, PostgresConfig, PostgresServer, PostgresTools,
+};
 
 use crate::agent::driver::StepError;
+use crate::agent::laid_log::{Layout, lay_log};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::mysql::admin_password;
@@ -22,15 +20,6 @@ use crate::agent::starts::{START_TIMEOUT, limits};
 use crate::catalogue::Program;
 use crate::model::RestoreLog;
 use crate::parameters::host_memory_bytes;
-
-/// What was laid down of an archived log.
-#[derive(Default)]
-struct Laid {
-    /// The legs of a binary log, each with its folder.
-    legs: Vec<(PathBuf, BinlogLeg)>,
-    /// Whether it has a transaction of after the moment.
-    goes_beyond: bool,
-}
 
 impl Member {
     /// Brings the copy that lies at `place` to the moment that `log` names.
@@ -50,22 +39,20 @@ impl Member {
         match look.instance().program() {
             Program::Postgres => {
                 let folder = place.data().join("pg_wal");
-                let laid = lay_log(&archive, log, place.root(), &folder).await;
+                let laid = lay_log(&archive, log, place.root(), Layout::Wal(&folder)).await;
                 let laid = laid.map_err(failed)?;
-                let (server, config) = self.aside_postgres(look, place).await?;
+                let (server, config, control) = self.aside_postgres(look, place).await?;
                 // Without a transaction after it the moment is where the log ends.
                 let to = log.to.filter(|_| laid.goes_beyond);
-                Ok(server.replay(config, to).await?)
+                Ok(server.replay(config, &control, to).await?)
             }
             Program::Mariadb | Program::Mysql => {
                 let folder = place.root().join("binlog");
-                let laid = lay_log(&archive, log, place.root(), &folder).await;
-                let legs = laid.map_err(failed)?.legs.into_iter();
-                self.host.account.chown_tree(&folder)?;
-                let legs: Vec<BinlogLeg> = legs.map(|(_, leg)| leg).collect();
+                let laid = lay_log(&archive, log, place.root(), Layout::Binlog(&folder)).await;
+                let legs = laid.map_err(failed)?.legs;
                 let (server, config) = self.aside_mysql(look, place)?;
                 let password = admin_password();
-                Ok(server.replay(config, &password, &legs, log.to).await?)
+                Ok(server.replay(config, &password, legs, log.to).await?)
             }
         }
     }
@@ -79,7 +66,7 @@ impl Member {
         prepare_folder(&self.host, place)?;
         match look.instance().program() {
             Program::Postgres => {
-                let (server, config) = self.aside_postgres(look, place).await?;
+                let (server, config, _) = self.aside_postgres(look, place).await?;
                 let running = server.start(config, None, START_TIMEOUT).await?;
                 postgres::check_data(&running).await?;
                 running.process().kill().await;
@@ -95,27 +82,28 @@ impl Member {
         Ok(())
     }
 
-    /// A server that nobody is told of, for the copy that lies at `place`.
+    /// A server that nobody is told of, for the copy that lies at `place`; and that copy's control file.
     async fn aside_postgres(
         &self,
         look: &Look,
         place: &MemberPaths,
-    ) -> Result<(PostgresServer, PostgresConfig), StepError> {
+    ) -> Result<(PostgresServer, PostgresConfig, ControlData), StepError> {
         let host = self.postgres(look)?;
         let mut wanted = look.wanted()?;
         wanted.fit_to_host(host_memory_bytes(), look.group.as_ref());
         // Jobs of users' are run by libraries.
         wanted.settings.remove("shared_preload_libraries");
         let tools = PostgresTools::new(host.clone(), place.clone());
-        wanted.raise_to(&tools.controldata().await?.floors);
+        let control = tools.controldata().await?;
+        wanted.raise_to(&control.floors);
         let listen = self.listen_address(None)?;
         let mut config = self.configuration(look.instance(), &wanted, listen, None, None);
         config.tls = place.server_tls();
         let server = PostgresServer::new(host, place.clone(), limits(look.instance()));
-        Ok((server, config))
+        Ok((server, config, control))
     }
 
-    fn aside_mysql(
+    pub(super) fn aside_mysql(
         &self,
         look: &Look,
         place: &MemberPaths,
@@ -142,73 +130,5 @@ impl Member {
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;
         let server = MysqlServer::new(host, paths, limits(look.instance()));
         Ok((server, config))
-    }
-}
-
-/// Lays an archived log down in `folder`: up to the first file with a transaction of after the moment, and one further where
-/// another leader goes on, as that says what of the log before counts.
-async fn lay_log(
-    archive: &Archive,
-    log: &RestoreLog,
-    scratch: &Path,
-    folder: &Path,
-) -> Result<Laid, SnapshotError> {
-    let piece = scratch.join("piece");
-    let mut laid = Laid::default();
-    for run in &log.runs {
-        for number in 0..run.files {
-            let name: ObjectName = run.file(number).parse()?;
-            archive.fetch_file(&name, &piece, None).await?;
-            let (from, to) = (piece.clone(), folder.to_owned());
-            let (of, is_last) = (log.of.clone(), laid.goes_beyond);
-            let read = move || -> Result<Option<PieceHeader>, SnapshotError> {
-                let piece = PieceReader::open(&from)?;
-                if piece.header.of != of || piece.header.number != number {
-                    return Err(SnapshotError::Misplaced(name));
-                }
-                let is_wanted = !is_last || piece.header.left_at.is_some();
-                Ok(if is_wanted {
-                    Some(piece.lay_down(&to)?)
-                } else {
-                    None
-                })
-            };
-            let header = tokio::task::spawn_blocking(read).await??;
-            std::fs::remove_file(&piece).map_err(EngineError::io("remove a piece of the log"))?;
-            if let Some(header) = header {
-                laid.note(folder, &header, log);
-            }
-            if is_last {
-                return Ok(laid);
-            }
-            if laid.goes_beyond {
-                break;
-            }
-        }
-    }
-    Ok(laid)
-}
-
-impl Laid {
-    fn note(&mut self, folder: &Path, header: &PieceHeader, log: &RestoreLog) {
-        let is_later = |marked| log.to.is_some_and(|to| marked > to);
-        self.goes_beyond |= header.marked_at.is_some_and(is_later);
-        if let (Some(left_at), Some((_, leg))) = (header.left_at, self.legs.last_mut()) {
-            leg.left_at = Some(left_at);
-        }
-        for slice in &header.slices {
-            let file = folder.join(&slice.file);
-            let of = file.parent().unwrap_or(folder).to_owned();
-            if self.legs.last().is_none_or(|(last, _)| *last != of) {
-                self.legs.push((of, BinlogLeg::default()));
-            }
-            let (_, leg) = self
-                .legs
-                .last_mut()
-                .expect("there is one since a moment ago");
-            if leg.files.last() != Some(&file) {
-                leg.files.push(file);
-            }
-        }
     }
 }

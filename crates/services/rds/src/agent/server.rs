@@ -50,6 +50,22 @@ impl Server {
         }
     }
 
+    /// What a failover means for clients that read changes from the log, in a sentence; none where there are no such clients.
+    pub(crate) async fn warning_for_log_readers(
+        &self,
+    ) -> Result<Option<&'static str>, EngineError> {
+        const SLOTS: &str = "Logical replication slots are not kept through a failover: their consumers must create them \
+                             again, and copy the data anew";
+        const POSITIONS: &str = "The new primary has a binary log of its own: clients that keep a file and a position must \
+                                 go on by GTID, or copy the data anew";
+        Ok(match self {
+            Server::Postgres(server) => server.config().await.is_logical().then_some(SLOTS),
+            Server::Mysql(server) => mysql::is_log_read_by_users(server)
+                .await?
+                .then_some(POSITIONS),
+        })
+    }
+
     /// An earlier version may have made the engine's data. One that cannot be changed serves all the same.
     pub(crate) async fn keep_up_if_it_can(&self, master_user: &str) {
         let kept = match self {

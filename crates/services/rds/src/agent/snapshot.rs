@@ -1,7 +1,7 @@
 //! Snapshots of an instance: the agent of its primary copies the data, and brings it to the archive; the first start of an
 //! instance that begins with one fetches it.
 //!
-//! PostgreSQL is copied while it works; a MariaDB stands still while its files are copied beside them.
+//! Engines are copied while they work. A MySQL or MariaDB is paused where that is brief, or where it has no other way.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_backup::{LogChain, PieceError, open_chain};
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, retry};
-use quorate_engines::mysql::RunningMysql;
+use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql};
 use quorate_engines::postgres::{
     MemberPaths, PostgresTools, ReplicationPeer, RunningPostgres, Upstream, WalPosition,
     replication_peers,
@@ -24,12 +24,15 @@ use quorate_engines::{EngineError, image};
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::agent::mysql::admin_password;
 use crate::agent::server::Server;
-use crate::agent::settings::application_name;
+use crate::agent::settings::{application_name, prepare_folder};
 use crate::api::resource_id;
 use crate::clusters::model::SnapshotStatus;
 use crate::events::instance_snapshot_event;
-use crate::model::{EventCategory, InstanceBackup, LogPlace, Restore, Snapshot, SnapshotObject};
+use crate::model::{
+    EventCategory, InstanceBackup, LogOffset, LogPlace, Restore, Snapshot, SnapshotObject,
+};
 
 /// How often a snapshot is tried before it has failed.
 const FAILURES_MAX: u32 = 3;
@@ -58,7 +61,14 @@ pub(crate) enum SnapshotError {
 pub(crate) struct Taking {
     id: String,
     resource_id: String,
-    task: JoinHandle<Result<SnapshotObject, SnapshotError>>,
+    task: JoinHandle<Result<Taken, SnapshotError>>,
+}
+
+/// A snapshot that is in the archive.
+struct Taken {
+    object: SnapshotObject,
+    /// Why clients had to wait for it, where that was long.
+    paused: Option<&'static str>,
 }
 
 impl Drop for Taking {
@@ -71,7 +81,7 @@ impl Drop for Taking {
 enum Source {
     /// With the primary's data folder, whose size is told.
     Postgres(Box<(PostgresTools, Upstream, PathBuf)>),
-    Mysql(Arc<RunningMysql>),
+    Mysql(Box<(Arc<RunningMysql>, CopyPlace, Pausing)>),
 }
 
 impl Member {
@@ -84,8 +94,16 @@ impl Member {
             }
             let taken = (&mut taking.task).await.unwrap_or_else(|e| Err(e.into()));
             self.paths.discard_image()?;
-            self.note_taken(&taking.id, &taking.resource_id, taken)
+            let paused = taken.as_ref().ok().and_then(|taken| taken.paused);
+            let object = taken.map(|taken| taken.object);
+            self.note_taken(&taking.id, &taking.resource_id, object)
                 .await?;
+            if let Some(why) = paused {
+                let message =
+                    format!("The DB instance was paused while its data was copied: {why}");
+                look.tell(&self.host, &message, EventCategory::Backup)
+                    .await?;
+            }
         }
         let waiting = self.host.catalog.view().list::<Snapshot>()?;
         let waiting = waiting.into_iter().filter(|Stored { record, .. }| {
@@ -115,7 +133,7 @@ impl Member {
         &self,
         look: &Look,
         snapshot: &Snapshot,
-    ) -> Result<JoinHandle<Result<SnapshotObject, SnapshotError>>, SnapshotError> {
+    ) -> Result<JoinHandle<Result<Taken, SnapshotError>>, SnapshotError> {
         let archive = self.archive()?;
         let image = self.paths.prepare_image(&self.host.account)?;
         // Looked at before the copy begins: log of before that is not needed.
@@ -144,23 +162,39 @@ impl Member {
                     application_name: String::from("quorate_snapshot"),
                     ..self.no_upstream()
                 };
-                let host = self
-                    .postgres(look)
-                    .map_err(|e| EngineError::io("find the programs")(std::io::Error::other(e)))?;
+                let host = self.postgres(look).map_err(unprepared)?;
                 let tools = PostgresTools::new(host, image.clone());
                 Source::Postgres(Box::new((tools, upstream, self.paths.data())))
             }
-            Server::Mysql(server) => Source::Mysql(server),
+            Server::Mysql(running) => {
+                let is_last_attempt = snapshot.failures + 1 >= FAILURES_MAX;
+                let pausing = if is_last_attempt {
+                    Pausing::Always
+                } else {
+                    Pausing::IfNeeded
+                };
+                let place = self.copy_place(look, &image).map_err(unprepared)?;
+                Source::Mysql(Box::new((running, place, pausing)))
+            }
         };
         let name = format!("{}/{}", snapshot.folder(), resource_id("data"));
         let name: ObjectName = name.parse()?;
         let done = self.grown.clone();
         Ok(tokio::spawn(async move {
-            let taken = take(source, image, archive, name).await;
-            let taken = taken.map(|object| SnapshotObject { log_from, ..object });
+            let taken = take(source, image, archive, name, log_from).await;
             done.notify_one();
             taken
         }))
+    }
+
+    fn copy_place(&self, look: &Look, image: &MemberPaths) -> Result<CopyPlace, StepError> {
+        prepare_folder(&self.host, image)?;
+        let (server, config) = self.aside_mysql(look, image)?;
+        Ok(CopyPlace {
+            server,
+            config,
+            admin_password: admin_password(),
+        })
     }
 
     pub(crate) fn archive(&self) -> Result<Archive, SnapshotError> {
@@ -278,8 +312,10 @@ async fn take(
     place: MemberPaths,
     archive: Archive,
     name: ObjectName,
-) -> Result<SnapshotObject, SnapshotError> {
+    log_from: Option<LogOffset>,
+) -> Result<Taken, SnapshotError> {
     let file = place.root().join(PACKED);
+    let mut paused = None;
     let (complete_at, data_bytes) = match source {
         Source::Postgres(source) => {
             let (tools, upstream, data) = *source;
@@ -289,9 +325,10 @@ async fn take(
                 spawn_blocking(move || image::bytes_below(&data)).await?,
             )
         }
-        Source::Mysql(server) => {
+        Source::Mysql(source) => {
             let (data, file) = (place.data(), file.clone());
-            server.copy_still(&data).await?;
+            let (server, to, pausing) = *source;
+            paused = server.copy(to, pausing).await?;
             (
                 UnixMillis::now(),
                 spawn_blocking(move || image::pack(&data, &file)).await??,
@@ -299,13 +336,18 @@ async fn take(
         }
     };
     let stored = archive.store_file(&name, &file).await?;
-    Ok(SnapshotObject {
+    let object = SnapshotObject {
         name: name.to_string(),
         size_bytes: stored.size_bytes,
         data_bytes,
-        log_from: None,
+        log_from,
         complete_at: Some(complete_at),
-    })
+    };
+    Ok(Taken { object, paused })
+}
+
+fn unprepared(error: StepError) -> EngineError {
+    EngineError::io("prepare the copy")(std::io::Error::other(error))
 }
 
 fn not_running() -> EngineError {

@@ -132,6 +132,11 @@ impl Member {
         let leads = start.upstream.is_none();
         if !leads {
             wanted.raise_to(&self.tools(look)?.controldata().await?.floors);
+        } else if self.paths.may_have_prepared() {
+            // No server starts without room for them, and a restored instance has the default parameter group.
+            let mut floors = self.tools(look)?.controldata().await?.floors;
+            floors.retain(|name, floor| name == "max_prepared_transactions" && *floor > 0);
+            wanted.raise_to(&floors);
         }
         let mut config = self.configuration(
             instance,

@@ -22,7 +22,7 @@ use crate::decide::lifecycle::may_forget_copies;
 use crate::decide::member::{MemberFacts, MemberStep, UpstreamFacts};
 use crate::decide::stream::FreshCopy;
 use crate::model::{
-    Desired, EngineState, EventCategory, Instance, MemberReport, MemberState, Order,
+    Desired, EngineState, EventCategory, Instance, MemberReport, MemberState, Order, Takeover,
 };
 
 /// How long an engine may take to stop in order.
@@ -423,6 +423,7 @@ impl Member {
             storage_full: self.storage_full,
             detail: detail.map(str::to_owned),
             data: self.data_report(),
+            takeover: Takeover::default(),
         });
     }
 

@@ -191,11 +191,14 @@ fn plan_end(world: &World, snapshot: &Stored<Snapshot>) -> Option<Plan> {
 
 fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     // AWS's form, as in `rds:books-2026-11-24-03-15`.
-    let name = |minute: &str| match cluster_named(&stored.id) {
-        Some(cluster) => id_of_cluster(&format!("rds:{cluster}-{minute}")),
-        None => format!("rds:{}-{minute}", stored.id),
+    let name = |time: &str| match cluster_named(&stored.id) {
+        Some(cluster) => id_of_cluster(&format!("rds:{cluster}-{time}")),
+        None => format!("rds:{}-{time}", stored.id),
     };
-    let (id, txn) = ordered_snapshot(world, stored, name)?;
+    // After a gap in the log, nothing can be restored until this one is there: it does not wait for the next minute.
+    let with_second = |minute: &str| name(&format!("{minute}-{:02}", world.now.0 / 1_000 % 60));
+    let ordered = ordered_snapshot(world, stored, name);
+    let (id, txn) = ordered.or_else(|| ordered_snapshot(world, stored, with_second))?;
     Some(Plan {
         txn: txn.require(stored),
         what: format!("{}: snapshot {id} is requested", stored.id),

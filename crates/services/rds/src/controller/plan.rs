@@ -208,14 +208,17 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
     }
 }
 
-/// Whether a hand-over had better wait: clients would stand still while the standby applies what it has received.
+/// Whether a planned failover had better wait: clients would stand still while the standby applies what it has received.
 fn awaits_replay(world: &World, instance: &Instance) -> bool {
-    let standby = instance
-        .topology
-        .standby()
-        .filter(|_| instance.order == Some(Order::HandOver));
+    let standby = instance.topology.standby();
     let report = standby.and_then(|(node, _)| world.report(node, &instance.resource_id));
-    report.is_some_and(|report| !report.streaming || report.lag_ms > Some(HAND_OVER_LAG_MS))
+    report.is_some_and(|report| match instance.order {
+        Some(Order::HandOver) => {
+            report.takeover.waits || !report.streaming || report.lag_ms > Some(HAND_OVER_LAG_MS)
+        }
+        Some(Order::RebootWithFailover) => report.takeover.waits,
+        _ => false,
+    })
 }
 
 /// What is not reported counts against a change of primary.

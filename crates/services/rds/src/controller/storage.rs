@@ -128,6 +128,7 @@ mod tests {
             storage_full: false,
             detail: None,
             data,
+            takeover: crate::model::Takeover::default(),
         };
         let key = MemberReport::key(&region.instance("one").await.resource_id);
         let mut done = Vec::new();

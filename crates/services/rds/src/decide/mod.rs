@@ -3,6 +3,7 @@
 //! Owns who becomes primary, where members go, what a member does next, and which status follows. Must not do
 //! any of it: `controller` and `agent` do, and decide nothing.
 
+pub mod backlog;
 pub mod backup;
 pub mod failover;
 pub mod lifecycle;

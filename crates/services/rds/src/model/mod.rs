@@ -35,7 +35,7 @@ pub use instance::{Desired, FormerName, Instance, Order, ParametersApplied, Pend
 pub use option_group::OptionGroup;
 pub use parameter_group::{ApplyMethod, ParameterGroup, ParameterSetting};
 pub use recorded::{PerformanceInsights, Recorded};
-pub use report::{DataReport, EngineState, MemberReport};
+pub use report::{DataReport, EngineState, MemberReport, Takeover};
 pub use settings::Settings;
 pub use snapshot::{Restore, Snapshot, SnapshotObject};
 pub use status::Status;

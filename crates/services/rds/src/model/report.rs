@@ -24,6 +24,18 @@ pub struct MemberReport {
     /// What its data takes; unknown to agents of earlier versions.
     #[serde(default)]
     pub data: DataReport,
+    /// For a standby that applies later than it acknowledges: how soon it could serve.
+    #[serde(default)]
+    pub takeover: Takeover,
+}
+
+/// How soon a standby could serve.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Takeover {
+    /// Whether a planned failover is to wait: the standby has not seen its order, or not applied all that came before.
+    pub waits: bool,
+    /// Whether it would take more than seconds.
+    pub is_slow: bool,
 }
 
 /// What a member's data takes of the allocated storage.

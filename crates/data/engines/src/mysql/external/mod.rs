@@ -19,3 +19,4 @@ pub(super) use applier::Applying;
 pub use applier::keep_external_source;
 pub(super) use orders::TABLES;
 pub(super) use procedures::procedures;
+pub(super) use statement::Fields;

@@ -10,15 +10,15 @@ use crate::mysql::admin::identifier;
 use crate::mysql::flavour::Flavour;
 
 /// The bytes of an event that are still to be read.
-pub(super) struct Fields<'a>(pub(super) &'a [u8]);
+pub(in crate::mysql) struct Fields<'a>(pub(in crate::mysql) &'a [u8]);
 
 impl<'a> Fields<'a> {
-    pub(super) fn bytes(&mut self, count: u64) -> Option<&'a [u8]> {
+    pub(in crate::mysql) fn bytes(&mut self, count: u64) -> Option<&'a [u8]> {
         self.0.split_off(..usize::try_from(count).ok()?)
     }
 
     /// A number of up to eight bytes, the lowest first.
-    pub(super) fn number(&mut self, bytes: u64) -> Option<u64> {
+    pub(in crate::mysql) fn number(&mut self, bytes: u64) -> Option<u64> {
         Some(big_endian(self.bytes(bytes)?.iter().rev()))
     }
 

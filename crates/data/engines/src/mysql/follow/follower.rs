@@ -97,6 +97,16 @@ pub async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> 
     }
 }
 
+/// Starts a follower's receiver again, which some errors end for good. Does nothing while it runs or reconnects.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn resume_receiving(server: &RunningMysql) -> Result<(), EngineError> {
+    server
+        .run("resume receiving", "START REPLICA IO_THREAD")
+        .await
+}
+
 /// Has a follower apply nothing before it is so old. One that follows nobody has no delay.
 pub(in crate::mysql) async fn set_delay(
     server: &RunningMysql,

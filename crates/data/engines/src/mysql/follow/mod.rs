@@ -5,7 +5,8 @@ mod mariadb;
 mod mysql;
 
 pub use follower::{
-    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, stand_alone,
+    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state,
+    resume_receiving, stand_alone,
 };
 pub(super) use follower::{set_delay, text};
 pub(super) use mariadb::sequence;

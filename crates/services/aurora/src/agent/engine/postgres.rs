@@ -10,12 +10,12 @@ use quorate_engines::EngineError;
 use quorate_engines::postgres::{
     Bootstrap, ExitKind, MemberPaths, PostgresConfig, PostgresHost, PostgresServer, PostgresTools,
     RunningPostgres, StopMode, Upstream, bootstrap, follower_lag, keep_up, pending_restart,
-    set_master_password,
+    raise_to, set_master_password,
 };
 use quorate_rds::agent::{StepError, application_name};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
-use quorate_rds::parameters::{falls_short, raise_to};
+use quorate_rds::parameters::falls_short;
 
 use super::functions::AURORA_FUNCTIONS;
 use super::{Following, Launch, Part, Stop, limits};

@@ -4,7 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_engines::mysql::{keep_configuration, keep_external_source, keep_up, stand_alone};
+use quorate_engines::mysql::{
+    keep_configuration, keep_external_source, keep_logs, keep_up, stand_alone,
+};
 use quorate_engines::postgres::{RunningPostgres, keep_password_users};
 use quorate_engines::{EngineError, EngineProcess, Limits};
 use quorate_rds::agent::{StepError, TakenVersion};
@@ -130,6 +132,14 @@ impl Server {
         match self {
             Server::Postgres(server) => postgres::keep_up_with_functions(server).await,
             Server::Mysql(server) => keep_up(&server.running, master_user).await,
+        }
+    }
+
+    /// Has a writer remove the binary logs that no follower needs. A cluster's backups are its volume's.
+    pub(in crate::agent) async fn keep_logs(&self) -> Result<(), EngineError> {
+        match self {
+            Server::Postgres(_) => Ok(()),
+            Server::Mysql(server) => keep_logs(&server.running, None).await,
         }
     }
 

@@ -1,0 +1,274 @@
+//! The files of a binary log, read event by event: as much of their format as tells transactions apart.
+//!
+//! The layouts are those of the engines' manuals: "Binlog Event Header", `GTID_EVENT` and `GTID_LIST_EVENT` for MariaDB,
+//! `Gtid_event` and `Previous_gtids_event` for MySQL. The client library knows MySQL's alone, and holds each event in memory.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
+use std::path::Path;
+
+use super::external::Fields;
+use super::gtid_set::GtidSet;
+
+pub(super) const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
+pub(super) const HEADER_BYTES: usize = 19;
+/// Where the flags lie in a header.
+const FLAGS_AT: usize = 17;
+/// In the flags of a file's first event, as long as the file was not closed.
+const IN_USE: u8 = 1;
+/// Far above the longest event whose body is read: a list of all servers that ever led.
+const BODY_BYTES_MAX: u64 = 16 << 20;
+
+pub(super) const QUERY: u8 = 2;
+const STOP: u8 = 3;
+const ROTATE: u8 = 4;
+pub(super) const FORMAT: u8 = 15;
+pub(super) const MYSQL_GTID: u8 = 33;
+pub(super) const MYSQL_PREVIOUS: u8 = 35;
+const MYSQL_TAGGED_GTID: u8 = 42;
+const MARIADB_CHECKPOINT: u8 = 161;
+pub(super) const MARIADB_GTID: u8 = 162;
+pub(super) const MARIADB_PREVIOUS: u8 = 163;
+
+/// The name that MariaDB's transactions have in a [`GtidSet`]: all its servers number them in one sequence.
+pub(super) const ONE_SEQUENCE: &str = "";
+
+/// The files of the log in a data folder, oldest first.
+pub(super) fn log_files(data: &Path) -> io::Result<Vec<String>> {
+    let index = fs::read_to_string(data.join("binlog.index"))?;
+    let names = index.lines().filter_map(|line| line.rsplit('/').next());
+    Ok(names.map(str::to_owned).collect())
+}
+
+/// The transactions that were logged before a file.
+pub(super) fn previous(path: &Path) -> io::Result<GtidSet> {
+    let mut log = LogReader::open(path)?;
+    while let Some(event) = log.next_event()? {
+        if let Event::Previous(before) = event {
+            return Ok(before);
+        }
+    }
+    let why = format!("{} does not say what was logged before it", path.display());
+    Err(io::Error::other(why))
+}
+
+/// What an event is for.
+#[derive(Debug)]
+pub(super) enum Event {
+    /// The first of a file: how the others are read.
+    Format {
+        /// Whether the server never closed the file.
+        in_use: bool,
+    },
+    /// The transactions that were logged before the file.
+    Previous(GtidSet),
+    /// The first event of a transaction.
+    Begin(Transaction),
+    /// A further event of a transaction.
+    Change,
+    /// A note about the log itself.
+    Note,
+}
+
+/// A transaction's name and time.
+#[derive(Debug)]
+pub(super) struct Transaction {
+    /// The server that numbered it, as in a [`GtidSet`].
+    pub(super) server: String,
+    pub(super) number: u64,
+    /// MySQL: when it was committed. MariaDB: the whole second in which its last statement began. In microseconds since 1970.
+    pub(super) time_us: u64,
+}
+
+/// A file of the log. Only the events that name transactions are held in memory.
+pub(super) struct LogReader {
+    file: BufReader<File>,
+    length: u64,
+    /// Where the present event begins and ends.
+    at: u64,
+    end: u64,
+    /// What was read of the present event, and how much of it was not.
+    read: Vec<u8>,
+    unread: u64,
+}
+
+impl LogReader {
+    pub(super) fn open(path: &Path) -> io::Result<LogReader> {
+        let file = File::open(path)?;
+        let length = file.metadata()?.len();
+        let mut file = BufReader::with_capacity(1 << 20, file);
+        let mut magic = [0; MAGIC.len()];
+        file.read_exact(&mut magic)?;
+        if magic != MAGIC {
+            return Err(io::Error::other("it is not a binary log"));
+        }
+        Ok(LogReader {
+            file,
+            length,
+            at: 0,
+            end: MAGIC.len() as u64,
+            read: Vec::new(),
+            unread: 0,
+        })
+    }
+
+    /// Has the next event be the one that begins at `position`; the first one, where that lies before it.
+    pub(super) fn go_to(&mut self, position: u64) -> io::Result<()> {
+        self.end = position.max(MAGIC.len() as u64);
+        self.unread = 0;
+        self.file.seek(SeekFrom::Start(self.end)).map(drop)
+    }
+
+    /// The text of the present event, where it is a statement. Its checksum may follow.
+    pub(super) fn statement(&mut self) -> io::Result<Option<&[u8]>> {
+        if self.read.get(4) != Some(&QUERY) {
+            return Ok(None);
+        }
+        Ok(statement_text(self.body()?))
+    }
+
+    /// Where the present event begins.
+    pub(super) fn position(&self) -> u64 {
+        self.at
+    }
+
+    /// Goes to the next event. None at the end of the file, and at an event that a crash has cut short.
+    pub(super) fn next_event(&mut self) -> io::Result<Option<Event>> {
+        let skipped = i64::try_from(std::mem::take(&mut self.unread)).map_err(io::Error::other)?;
+        self.file.seek_relative(skipped)?;
+        self.at = self.end;
+        if self.at + HEADER_BYTES as u64 > self.length {
+            return Ok(None);
+        }
+        self.read.resize(HEADER_BYTES, 0);
+        self.file.read_exact(&mut self.read)?;
+        let number = |at: usize| Fields(&self.read[at..]).number(4).unwrap_or_default();
+        let (second, kind, bytes) = (number(0), self.read[4], number(9));
+        if bytes < HEADER_BYTES as u64 || self.at + bytes > self.length {
+            return Ok(None);
+        }
+        (self.end, self.unread) = (self.at + bytes, bytes - HEADER_BYTES as u64);
+        let event = match kind {
+            FORMAT => {
+                let in_use = self.read[FLAGS_AT] & IN_USE != 0;
+                // The checksum is that of the event without this flag.
+                self.read[FLAGS_AT] &= !IN_USE;
+                Some(Event::Format { in_use })
+            }
+            MYSQL_GTID => mysql_transaction(self.body()?).map(Event::Begin),
+            MARIADB_GTID => mariadb_transaction(self.body()?, second).map(Event::Begin),
+            MYSQL_PREVIOUS => mysql_previous(self.body()?).map(Event::Previous),
+            MARIADB_PREVIOUS => mariadb_previous(self.body()?).map(Event::Previous),
+            // Only an administrator may tag transactions.
+            MYSQL_TAGGED_GTID => None,
+            STOP | ROTATE | MARIADB_CHECKPOINT => Some(Event::Note),
+            _ => Some(Event::Change),
+        };
+        let unread = || io::Error::other(format!("its event at {} cannot be read", self.at));
+        event.map(Some).ok_or_else(unread)
+    }
+
+    /// Goes to the first transaction that is not in the set. False when the whole events end before one.
+    pub(super) fn seek_beyond(&mut self, set: &GtidSet) -> io::Result<bool> {
+        while let Some(event) = self.next_event()? {
+            if matches!(event, Event::Begin(begun) if !set.contains(&begun.server, begun.number)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Writes the present event, whole.
+    pub(super) fn copy_event(&mut self, to: &mut impl Write) -> io::Result<()> {
+        to.write_all(&self.read)?;
+        let unread = std::mem::take(&mut self.unread);
+        // `io::copy` would flush its target and ask the kernel about both files, for each event.
+        let mut rest = (&mut self.file).take(unread);
+        while rest.limit() > 0 {
+            let part = rest.fill_buf()?;
+            if part.is_empty() {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            to.write_all(part)?;
+            let bytes = part.len();
+            rest.consume(bytes);
+        }
+        Ok(())
+    }
+
+    fn body(&mut self) -> io::Result<Fields<'_>> {
+        let bytes = self.unread.min(BODY_BYTES_MAX);
+        self.unread -= bytes;
+        (&mut self.file).take(bytes).read_to_end(&mut self.read)?;
+        Ok(Fields(&self.read[HEADER_BYTES..]))
+    }
+}
+
+fn statement_text(mut body: Fields<'_>) -> Option<&[u8]> {
+    let _thread_and_seconds = body.bytes(8)?;
+    let (database_bytes, _error) = (body.number(1)?, body.number(2)?);
+    let settings_bytes = body.number(2)?;
+    body.bytes(settings_bytes + database_bytes + 1)?;
+    Some(body.0)
+}
+
+fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
+    /// In this server's time of the commit: that of the server where the transaction began follows.
+    const HAS_ORIGINAL: u64 = 1 << 55;
+    let _flags = body.bytes(1)?;
+    let (server, number) = (hex::encode(body.bytes(16)?), body.number(8)?);
+    let _logical_clock = body.bytes(17)?;
+    let time_us = match body.number(7)? {
+        own if own & HAS_ORIGINAL == 0 => own,
+        _ => body.number(7)?,
+    };
+    Some(Transaction {
+        server,
+        number,
+        time_us,
+    })
+}
+
+fn mariadb_transaction(mut body: Fields<'_>, second: u64) -> Option<Transaction> {
+    Some(Transaction {
+        server: ONE_SEQUENCE.to_owned(),
+        number: body.number(8)?,
+        time_us: second * 1_000_000,
+    })
+}
+
+fn mysql_previous(mut body: Fields<'_>) -> Option<GtidSet> {
+    let mut set = GtidSet::default();
+    for _ in 0..body.number(8)? {
+        let server = hex::encode(body.bytes(16)?);
+        for _ in 0..body.number(8)? {
+            let (first, after_last) = (body.number(8)?, body.number(8)?);
+            set.add(&server, (first, after_last.checked_sub(1)?));
+        }
+    }
+    Some(set)
+}
+
+fn mariadb_previous(mut body: Fields<'_>) -> Option<GtidSet> {
+    /// The bits above are flags.
+    const COUNT: u64 = (1 << 28) - 1;
+    let mut set = GtidSet::default();
+    for _ in 0..body.number(4)? & COUNT {
+        let _domain_and_server = body.bytes(8)?;
+        set.add(ONE_SEQUENCE, (1, body.number(8)?));
+    }
+    Some(set)
+}
+
+/// Events for tests.
+#[cfg(test)]
+pub(super) fn event(kind: u8, second: u32, flags: u8, body: &[u8]) -> Vec<u8> {
+    let mut event = vec![0; HEADER_BYTES];
+    event[..4].copy_from_slice(&second.to_le_bytes());
+    event[4] = kind;
+    let bytes = u32::try_from(HEADER_BYTES + body.len()).unwrap();
+    event[9..13].copy_from_slice(&bytes.to_le_bytes());
+    event[FLAGS_AT] = flags;
+    event.extend_from_slice(body);
+    event
+}

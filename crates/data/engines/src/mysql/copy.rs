@@ -1,0 +1,110 @@
+//! A copy of a running server's data, as a crash at one moment would leave it: which way it is made.
+//!
+//! The engines' own means copy while clients work (`hot_copy`), and take some seconds however small the data is. Pausing the server
+//! (`still`) needs nothing of the engine, and lasts as long as the copy.
+
+use std::fs;
+use std::io::{self, Read};
+use std::path::Path;
+
+use super::binlog::log_files;
+use super::config::MysqlConfig;
+use super::running::RunningMysql;
+use super::server::MysqlServer;
+use crate::error::EngineError;
+
+/// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL has most of it.
+const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
+
+/// Where a copy goes: a server that may be started on it, with the configuration and administrator's password for that.
+#[derive(Debug)]
+pub struct CopyPlace {
+    /// Its folder lies within that of the server that is copied, and has no data yet.
+    pub server: MysqlServer,
+    /// No event may run by it.
+    pub config: MysqlConfig,
+    /// As for [`MysqlServer::launch`].
+    pub admin_password: String,
+}
+
+/// When a server is paused for its copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pausing {
+    /// Where the pause is brief, or the engine has no other way.
+    IfNeeded,
+    /// In any case: the other way has failed.
+    Always,
+}
+
+impl RunningMysql {
+    /// Copies the data. Answers why clients had to wait for all of a large copy, where they had to.
+    ///
+    /// # Errors
+    /// [`EngineError::NotRunning`], [`EngineError::Io`], [`EngineError::Tool`], [`EngineError::Mysql`].
+    pub async fn copy(
+        &self,
+        to: CopyPlace,
+        pausing: Pausing,
+    ) -> Result<Option<&'static str>, EngineError> {
+        let is_small = self.paths().data_bytes()? <= BRIEF_PAUSE_BYTES_MAX;
+        let why = match pausing {
+            _ if is_small => None,
+            Pausing::Always => Some("copying it while it works has failed"),
+            Pausing::IfNeeded => match self.lacks_for_hot_copy(&to.server).await? {
+                None => return self.hot_copy(to).await.map(|()| None),
+                lacks => lacks,
+            },
+        };
+        self.copy_still(&to.server.paths().data()).await?;
+        Ok(why)
+    }
+}
+
+/// Gives a copy the binary log up to `bytes` of the file `last`. Blocks.
+///
+/// The files before it never change, so both folders share them.
+pub(super) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Result<()> {
+    let mut part = fs::File::open(from.join(last))?.take(bytes);
+    if io::copy(&mut part, &mut fs::File::create(to.join(last))?)? != bytes {
+        return Err(io::Error::other(format!(
+            "{last} is shorter than the copy's position in it"
+        )));
+    }
+    let mut index = format!("./{last}\n");
+    let files = log_files(from)?;
+    for name in files.iter().rev().skip_while(|name| *name != last).skip(1) {
+        match fs::hard_link(from.join(name), to.join(name)) {
+            // The server has just removed it for its age, with all before it.
+            Err(e) if e.kind() == io::ErrorKind::NotFound => break,
+            linked => linked?,
+        }
+        index.insert_str(0, &format!("./{name}\n"));
+    }
+    fs::write(to.join("binlog.index"), index)
+}
+
+/// Whether a file of a data folder belongs to the binary log.
+pub(super) fn is_log(data: &Path, file: &Path) -> bool {
+    let name = file.strip_prefix(data).ok().and_then(Path::to_str);
+    name.is_some_and(|name| name.starts_with("binlog."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_gets_the_log_up_to_its_position() {
+        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let index = "./binlog.1\n./binlog.2\n./binlog.3\n./binlog.4\n";
+        fs::write(from.path().join("binlog.index"), index).unwrap();
+        for name in ["binlog.2", "binlog.3", "binlog.4"] {
+            fs::write(from.path().join(name), "events").unwrap();
+        }
+        add_log(from.path(), to.path(), "binlog.3", 2).unwrap();
+        let read = |name| fs::read_to_string(to.path().join(name)).unwrap();
+        assert_eq!(log_files(to.path()).unwrap(), ["binlog.2", "binlog.3"]);
+        assert_eq!([read("binlog.2"), read("binlog.3")], ["events", "ev"]);
+        assert!(add_log(from.path(), to.path(), "binlog.4", 7).is_err());
+    }
+}

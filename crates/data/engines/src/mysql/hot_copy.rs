@@ -1,0 +1,147 @@
+//! A copy of a server's data that is made while clients work: by `mariadb-backup`, or by MySQL's clone plugin.
+//!
+//! Both copy InnoDB's files beside its redo log, and hold commits back only at the very end. Neither copies the binary log. It is
+//! added up to the copy's last transaction, as followers and archives go by it.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use super::admin::literal;
+use super::binlog::{LogReader, log_files, previous};
+use super::copy::{CopyPlace, add_log, is_log};
+use super::flavour::Flavour;
+use super::gtid_set::GtidSet;
+use super::replay::{START_MAX, STOP_MAX, transactions_of};
+use super::running::RunningMysql;
+use super::server::MysqlServer;
+use super::tools::{option, run_beside};
+use crate::error::EngineError;
+use crate::process::blocking;
+
+const DOING: &str = "copy the data";
+const MARIADB_TOOL: &str = "mariadb-backup";
+/// What the names of that tool's own files begin with, before and since version 11.1.
+const TOOLS_FILES: [&str; 3] = ["xtrabackup_", "mariadb_backup_", "backup-my.cnf"];
+/// Far above what a copy of the largest instance takes.
+const CLONE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+impl RunningMysql {
+    /// Why the server cannot be copied while it works; none when it can.
+    pub(super) async fn lacks_for_hot_copy(
+        &self,
+        to: &MysqlServer,
+    ) -> Result<Option<&'static str>, EngineError> {
+        const PLUGIN: &str = "SELECT 1 FROM information_schema.plugins WHERE plugin_name = 'clone' AND plugin_status = 'ACTIVE'";
+        if self.flavour() == Flavour::Mariadb {
+            let has_tool = to.host().install.program(MARIADB_TOOL).is_absolute();
+            return Ok((!has_tool).then_some("mariadb-backup is not installed beside the server"));
+        }
+        if self.session().ask(DOING, PLUGIN).await?.is_empty() {
+            return Ok(Some("the server lacks the clone plugin"));
+        }
+        let has_others = !self.tables_without_transactions().await?.is_empty();
+        Ok(has_others
+            .then_some("it has tables outside InnoDB, which MySQL's clone plugin leaves empty"))
+    }
+
+    pub(super) async fn hot_copy(&self, to: CopyPlace) -> Result<(), EngineError> {
+        match self.flavour() {
+            Flavour::Mariadb => self.copy_by_tool(&to.server).await,
+            Flavour::Mysql => self.copy_by_plugin(to).await,
+        }
+    }
+
+    async fn copy_by_tool(&self, to: &MysqlServer) -> Result<(), EngineError> {
+        let (from, data) = (self.paths().data(), to.paths().data());
+        let account = to.paths().root().join("backup.cnf");
+        self.write_account(&account)?;
+        let run = async |first: OsString, more: &[&str]| {
+            let mut command = vec![to.host().install.program(MARIADB_TOOL).into(), first];
+            command.push(option("target-dir", &data));
+            command.extend(more.iter().map(OsString::from));
+            run_beside(to.host(), self.paths(), MARIADB_TOOL, command).await
+        };
+        // Commits wait for the tool's last look at the redo log, which comes once a second by default.
+        run(
+            option("defaults-file", &account),
+            &["--backup", "--log-copy-interval=10"],
+        )
+        .await?;
+        run("--no-defaults".into(), &["--prepare"]).await?;
+        let completed = blocking(move || {
+            let (file, bytes) = take_tools_files(&data)?;
+            add_log(&from, &data, &file, bytes)
+        });
+        completed.await.map_err(EngineError::io(DOING))
+    }
+
+    async fn copy_by_plugin(&self, to: CopyPlace) -> Result<(), EngineError> {
+        let (from, data) = (self.paths().data(), to.server.paths().data());
+        let clone = format!(
+            "CLONE LOCAL DATA DIRECTORY = {}",
+            literal(&data.to_string_lossy())?
+        );
+        self.session().ask_within(CLONE_MAX, DOING, &clone).await?;
+        if !self.tables_without_transactions().await?.is_empty() {
+            let why = io::Error::other("a table outside InnoDB was created meanwhile");
+            return Err(EngineError::io(DOING)(why));
+        }
+        // Only a server that has recovered the clone can tell which transactions it has.
+        let running = to.server.launch(to.config, &to.admin_password).await?;
+        running.wait_ready(START_MAX).await?;
+        let has = transactions_of(&running).await?;
+        running.process().stop(STOP_MAX).await?;
+        let completed = blocking(move || {
+            remove_files(&data, |file| is_log(&data, file))?;
+            let (file, bytes) = end_of(&from, &has)?;
+            add_log(&from, &data, &file, bytes)
+        });
+        completed.await.map_err(EngineError::io(DOING))
+    }
+}
+
+/// Removes the notes of `mariadb-backup` from a copy. Answers the copy's place in the binary log, which one of them has.
+fn take_tools_files(data: &Path) -> io::Result<(String, u64)> {
+    let read = |prefix: &&str| fs::read_to_string(data.join(format!("{prefix}binlog_info"))).ok();
+    let note = TOOLS_FILES.iter().find_map(read).unwrap_or_default();
+    let mut words = note.split_whitespace();
+    let (Some(file), Some(Ok(bytes))) = (words.next(), words.next().map(str::parse)) else {
+        return Err(io::Error::other(
+            "the tool did not note its place in the binary log",
+        ));
+    };
+    remove_files(data, |file| {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        TOOLS_FILES.iter().any(|prefix| name.starts_with(prefix))
+    })?;
+    Ok((file.to_owned(), bytes))
+}
+
+/// Removes some of the files at the top of a folder.
+fn remove_files(folder: &Path, goes: impl Fn(&Path) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() && goes(&entry.path()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// The place in a server's binary log where a set of its transactions ends.
+fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
+    for name in log_files(data)?.into_iter().rev() {
+        let file = data.join(&name);
+        if set.covers(&previous(&file)?) {
+            let mut log = LogReader::open(&file)?;
+            log.seek_beyond(set)?;
+            return Ok((name, log.position()));
+        }
+    }
+    Err(io::Error::other(
+        "the binary log begins after the copy's last transaction",
+    ))
+}

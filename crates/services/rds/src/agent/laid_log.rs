@@ -1,0 +1,131 @@
+//! Fetches the pieces of an archived log that a restore needs, and puts the engine's files together from them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use tokio::task::spawn_blocking;
+
+use quorate_archive::{Archive, ObjectName};
+use quorate_backup::{PieceHeader, PieceReader};
+use quorate_base::UnixMillis;
+use quorate_engines::EngineError;
+use quorate_engines::mysql::{BinlogFile, BinlogLeg};
+
+use crate::agent::snapshot::SnapshotError;
+use crate::model::RestoreLog;
+
+/// The folder in which a log's files go, by the kind of log.
+#[derive(Clone, Copy)]
+pub(super) enum Layout<'a> {
+    /// PostgreSQL's, in a data folder.
+    Wal(&'a Path),
+    /// A binary log, with a folder for each leg.
+    Binlog(&'a Path),
+}
+
+/// What was laid down of an archived log.
+#[derive(Default)]
+pub(super) struct Laid {
+    /// The legs of a binary log.
+    pub(super) legs: Vec<BinlogLeg>,
+    /// Whether it has a transaction of after the moment.
+    pub(super) goes_beyond: bool,
+    /// The last file, and how much of it is there.
+    end: Option<(PathBuf, u64)>,
+}
+
+/// Lays an archived log down: up to the first piece with a transaction of after the moment, and one further where another leader
+/// goes on, as that says what of the log before counts. `scratch` is a folder for the piece that is being read.
+pub(super) async fn lay_log(
+    archive: &Archive,
+    log: &RestoreLog,
+    scratch: &Path,
+    layout: Layout<'_>,
+) -> Result<Laid, SnapshotError> {
+    let file = scratch.join("piece");
+    let mut laid = Laid::default();
+    for run in &log.runs {
+        for number in 0..run.files {
+            let name: ObjectName = run.file(number).parse()?;
+            archive.fetch_file(&name, &file, None).await?;
+            let piece = PieceReader::open(&file)?;
+            fs::remove_file(&file).map_err(EngineError::io("remove a piece of the log"))?;
+            let header = &piece.header;
+            if header.of != log.of || header.number != number {
+                return Err(SnapshotError::Misplaced(name));
+            }
+            let is_last = laid.goes_beyond;
+            // MariaDB logs when a statement began. One that ran past the moment is told by the piece that it came in.
+            let is_all_later = matches!(layout, Layout::Binlog(_))
+                && header
+                    .follows
+                    .zip(log.to)
+                    .is_some_and(|(follows, to)| follows >= to);
+            if header.left_at.is_some() || !(is_last || is_all_later) {
+                laid.add(piece, layout, log.to).await?;
+            } else {
+                laid.goes_beyond = true;
+            }
+            if is_last {
+                return Ok(laid);
+            }
+            if laid.goes_beyond {
+                break;
+            }
+        }
+    }
+    Ok(laid)
+}
+
+impl Laid {
+    async fn add(
+        &mut self,
+        piece: PieceReader,
+        layout: Layout<'_>,
+        to: Option<UnixMillis>,
+    ) -> Result<(), SnapshotError> {
+        if self.legs.is_empty() || piece.header.left_at.is_some() {
+            self.legs.push(BinlogLeg {
+                files: Vec::new(),
+                is_later: self.goes_beyond,
+            });
+        }
+        let folder = match layout {
+            Layout::Wal(folder) => folder.to_owned(),
+            // A copy that leads a second time may have rewritten the end of its earlier files.
+            Layout::Binlog(folder) => folder.join(self.legs.len().to_string()),
+        };
+        let place = folder.clone();
+        let header = spawn_blocking(move || piece.lay_down(&place)).await??;
+        self.note_files(&folder, &header);
+        match header.marked_at.zip(to) {
+            Some((marked, to)) if marked > to => self.goes_beyond = true,
+            Some(_) => self.note_all_early(),
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn note_files(&mut self, folder: &Path, header: &PieceHeader) {
+        let leg = self.legs.last_mut().expect("each piece is in a leg");
+        for slice in &header.slices {
+            let path = folder.join(&slice.file);
+            self.end = Some((path.clone(), slice.at + slice.bytes));
+            if leg.files.last().is_none_or(|last| last.path != path) {
+                leg.files.push(BinlogFile {
+                    path,
+                    early_bytes: 0,
+                });
+            }
+        }
+    }
+
+    /// All that is laid down so far was archived before the moment.
+    fn note_all_early(&mut self) {
+        let files = self.legs.iter_mut().flat_map(|leg| &mut leg.files);
+        for file in files.rev().take_while(|file| file.early_bytes != u64::MAX) {
+            let grows = self.end.as_ref().filter(|(last, _)| *last == file.path);
+            file.early_bytes = grows.map_or(u64::MAX, |(_, bytes)| *bytes);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Whether a standby of MySQL or MariaDB could serve at once.
+//!
+//! It acknowledges what it has received, and serves only when it has applied that too. One statement that took the primary a
+//! moment can take it many minutes.
+
+use std::time::{Duration, Instant};
+
+use crate::model::Takeover;
+
+/// A standby that is further behind for longer than this does not take over within seconds.
+const SLOW: Duration = Duration::from_secs(10);
+
+/// What a standby's agent remembers of its backlog.
+#[derive(Debug, Default)]
+pub struct Backlog {
+    behind_since: Option<Instant>,
+    ordered_since: Option<Instant>,
+}
+
+impl Backlog {
+    /// Takes in how many whole seconds ago the change that is being applied was logged; none when all is applied. `is_ordered` says
+    /// whether a planned failover is asked for.
+    pub fn look(&mut self, behind_s: Option<u64>, is_ordered: bool, now: Instant) -> Takeover {
+        self.behind_since = behind_s.map(|_| self.behind_since.unwrap_or(now));
+        self.ordered_since = is_ordered.then(|| self.ordered_since.unwrap_or(now));
+        // A second more, as the server counts whole ones.
+        let behind = behind_s.map(|seconds| Duration::from_secs(seconds.saturating_add(1)));
+        let has_all_before =
+            |ordered| behind.is_none_or(|behind| behind < now.duration_since(ordered));
+        let has_lasted = self
+            .behind_since
+            .is_some_and(|since| now.duration_since(since) >= SLOW);
+        Takeover {
+            waits: !self.ordered_since.is_some_and(has_all_before),
+            is_slow: has_lasted && behind > Some(SLOW),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Rows: the second of the look, how far behind, whether ordered; then whether a failover waits, and whether it is slow.
+    fn play(rows: &[(u64, Option<u64>, bool, bool, bool)]) {
+        let (start, mut backlog) = (Instant::now(), Backlog::default());
+        for &(second, behind_s, is_ordered, waits, is_slow) in rows {
+            let seen = backlog.look(behind_s, is_ordered, start + Duration::from_secs(second));
+            assert_eq!(seen, Takeover { waits, is_slow }, "second {second}");
+        }
+    }
+
+    #[test]
+    fn a_planned_failover_waits_for_a_statement_that_is_applied_slowly() {
+        play(&[
+            (0, None, false, true, false),
+            (1, Some(0), true, true, false),
+            (20, Some(19), true, true, true),
+            (90, None, true, false, false),
+        ]);
+    }
+
+    #[test]
+    fn a_standby_under_steady_load_takes_over_once_it_has_what_came_before_the_order() {
+        play(&[
+            (0, Some(1), true, true, false),
+            (2, Some(1), true, true, false),
+            (3, Some(1), true, false, false),
+            (30, Some(1), false, true, false),
+        ]);
+    }
+
+    #[test]
+    fn a_long_transaction_that_is_applied_quickly_is_no_backlog() {
+        play(&[
+            (0, Some(600), false, true, false),
+            (1, None, false, true, false),
+        ]);
+    }
+}
