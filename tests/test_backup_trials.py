@@ -28,6 +28,8 @@ def test_backups_are_tried_and_a_damaged_one_is_told_of(region, rds, engine):
     database = DATABASES[engine](region, rds.create(engine, Engine=engine))
     database.ask("create table kept (n int primary key, t varchar(40))")
     database.ask("insert into kept values (1, 'a'), (2, 'b')")
+    if engine == "postgres":
+        database.ask("create table parts (n int primary key) partition by range (n)")
 
     def row():
         return next(row for row in region.json("backups") if row["id"] == engine)

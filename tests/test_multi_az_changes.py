@@ -48,6 +48,33 @@ def test_multi_az_is_turned_off_under_load(region, rds, database):
     until(lambda: len(_data_folders(region, found["DbiResourceId"])) == 1, 30, "one copy is left on disk")
 
 
+@pytest.mark.parametrize("kept", ["unlogged tables", "logical replication slots"])
+def test_another_class_keeps_what_no_standby_has(region, rds, kept):
+    name = kept.split()[0]
+    (default,) = rds.api.describe_db_engine_versions(Engine="postgres", DefaultOnly=True)["DBEngineVersions"]
+    family = default["DBParameterGroupFamily"]
+    rds.api.create_db_parameter_group(DBParameterGroupName=name, DBParameterGroupFamily=family, Description=name)
+    logical = {"ParameterName": "rds.logical_replication", "ParameterValue": "1", "ApplyMethod": "pending-reboot"}
+    rds.api.modify_db_parameter_group(DBParameterGroupName=name, Parameters=[logical])
+    database = Database(region, rds.create(name, MultiAZ=True, DBParameterGroupName=name))
+    if name == "unlogged":
+        database.ask("create unlogged table sessions as select 1 n")
+        question = "select count(*) from sessions"
+    else:
+        database.ask("create table orders (n int)")
+        database.ask("select pg_create_logical_replication_slot('consumer', 'test_decoding')")
+        database.ask("insert into orders values (1)")
+        question = "select count(*) from pg_logical_slot_peek_changes('consumer', null, null) where data ~ 'INSERT'"
+    rds.modify(name, DBInstanceClass="db.t3.small")
+    rds.wait_event(name, f"to keep its {kept}")
+    database.serves()
+    assert database.one(question) == 1
+    wait_in_sync(region, name)
+    rds.api.reboot_db_instance(DBInstanceIdentifier=name, ForceFailover=True)
+    rds.wait_event(name, "slots are not kept through a failover")
+    rds.delete(name)
+
+
 def _data_folders(region, resource):
     return list(region.data.glob(f"regions/*/nodes/*/members/{resource}"))
 

@@ -1,0 +1,138 @@
+"""A MySQL or MariaDB is restored whatever ran on it, and says so when its log cannot be continued."""
+
+import threading
+
+import pymysql
+import pytest
+
+from harness import faults, roots
+from harness.mysql import MysqlDatabase, check_tables
+from harness.poll import until
+from harness.restores import moment, restore, wait_restorable
+
+NAME = "source"
+EVENTS = "select event_name, status, definer from information_schema.events order by 1"
+
+
+@pytest.fixture(scope="module", params=["mariadb", "mysql"])
+def engine(request, region, rds):
+    if request.param == "mysql":
+        roots.add_mysql(region, rds)
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def source(engine, region, rds):
+    database = MysqlDatabase(region, rds.create(NAME, Engine=engine))
+    wait_restorable(rds, NAME)
+    yield database
+    rds.delete(NAME)
+
+
+@pytest.fixture
+def restored(rds, source):
+    """Restores the source; the copy goes with the test."""
+    yield lambda at=None: restore(rds, source, "copy", at)
+    if "copy" in rds.identifiers():
+        rds.delete("copy")
+
+
+def test_statements_that_no_client_can_replay_are_restored(rds, source, restored):
+    with source.connect() as session:
+        session.execute("create table orders (id int primary key)")
+        session.execute("insert into orders values (1), (2)")
+        session.execute("create table safe as select * from orders")
+        session.execute("create table gone (id int) engine = MyISAM")
+        with pytest.raises(pymysql.Error):
+            session.execute("drop table gone, missing")
+        for name, status in (("awake", "enable"), ("asleep", "disable")):
+            session.execute(
+                f"create event {name} on schedule every 1 year starts '2037-01-01' {status} do delete from safe"
+            )
+        session.execute("set timestamp = 2000000000")
+        session.execute("insert into orders values (3)")
+        session.execute("set timestamp = default")
+        session.execute("insert into orders values (4)")
+        for step in ("xa start 'x'", "insert into orders values (5)", "xa end 'x'", "xa prepare 'x'", "xa commit 'x'"):
+            session.execute(step)
+    tables, events = source.ask("show tables"), source.ask(EVENTS)
+    wait_restorable(rds, NAME)
+    at = moment()
+    source.ask("drop table orders")
+    copy = restored(at)
+    assert (copy.ask("show tables"), copy.ask(EVENTS)) == (tables, events)
+    assert (copy.one("select count(*) from orders"), copy.one("select count(*) from safe")) == (5, 2)
+
+
+def test_a_statement_that_runs_past_the_moment_is_left_out(rds, source, restored):
+    source.ask("create table slow (id int primary key)")
+    with source.connect() as holder, source.connect() as writer:
+        holder.execute("begin")
+        holder.execute("insert into slow values (1)")
+        waiting = threading.Thread(target=writer.execute, args=["insert into slow values (1)"])
+        waiting.start()
+        waits = "select count(*) from information_schema.processlist where info like 'insert into slow%'"
+        source.wait(waits, 1)
+        at = moment()
+        wait_restorable(rds, NAME, at)
+        holder.execute("rollback")
+        waiting.join()
+    wait_restorable(rds, NAME)
+    assert (source.one("select count(*) from slow"), restored(at).one("select count(*) from slow")) == (1, 0)
+
+
+def test_a_large_instance_is_copied_while_it_works(region, rds, source):
+    source.ask("drop table if exists gone")
+    source.ask("create table large (id int primary key, body mediumblob)")
+    source.ask("create table ticks (id int primary key)")
+    with source.connect() as session:
+        for row in range(140):
+            session.execute(f"insert into large values ({row}, repeat('x', 1000000))")
+    ticks, is_over = [], threading.Event()
+
+    def tick():
+        with source.connect() as session:
+            while not is_over.wait(0.01):
+                session.execute(f"insert into ticks values ({len(ticks)})")
+                ticks.append(len(ticks))
+
+    writer = threading.Thread(target=tick)
+    writer.start()
+    try:
+        rds.modify(NAME, MultiAZ=True)
+        _, standby = faults.wait_in_sync(region, NAME)
+        rds.api.create_db_snapshot(DBInstanceIdentifier=NAME, DBSnapshotIdentifier="large")
+        rds.api.get_waiter("db_snapshot_available").wait(
+            DBSnapshotIdentifier="large", WaiterConfig={"Delay": 1, "MaxAttempts": 90}
+        )
+    finally:
+        is_over.set()
+        writer.join()
+    assert not [event for event in rds.events(NAME) if "paused" in event]
+    assert "was not taken" not in region.log_tail(10_000)
+    rds.wait_available(NAME)
+    rds.api.reboot_db_instance(DBInstanceIdentifier=NAME, ForceFailover=True)
+    faults.wait_primary(region, NAME, standby)
+    source.wait("select count(*) from ticks", len(ticks))
+    source.ask("drop table large")
+    rds.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="taken", DBSnapshotIdentifier="large")
+    taken = MysqlDatabase(region, rds.wait_available("taken"))
+    assert taken.one("select sum(length(body)) from large") == 140_000_000
+    assert taken.one("select count(*) = max(id) + 1 from ticks")
+    check_tables(taken)
+    rds.delete("taken")
+    rds.api.delete_db_snapshot(DBSnapshotIdentifier="large")
+    # The standby began with such a copy, and the archive goes on in its log.
+    assert restore(rds, source, "later").one("select count(*) from ticks") == len(ticks)
+    rds.delete("later")
+    rds.wait_available(NAME)
+    rds.modify(NAME, MultiAZ=False)
+
+
+def test_a_log_that_is_reset_ends_its_chain_and_another_begins(rds, engine, source, restored):
+    source.ask("create table later (id int primary key)")
+    wait_restorable(rds, NAME)
+    source.ask("reset master" if engine == "mariadb" else "reset binary logs and gtids")
+    source.ask("insert into later values (1)")
+    until(lambda: [event for event in rds.events(NAME) if "has a gap (the " in event], 60, "an event tells of the gap")
+    assert restored().one("select count(*) from later") == 1

@@ -1,0 +1,188 @@
+"""The standby of a MySQL or MariaDB stays equal and able to take over, whatever the master user does."""
+
+import signal
+import subprocess
+
+import pymysql
+import pytest
+
+from harness import faults, processes, roots
+from harness.aws import MASTER, PASSWORD
+from harness.mysql import MysqlDatabase
+from harness.poll import until
+from harness.restores import restore, wait_restorable
+from harness.stock import StockServer, login, program
+
+NAME = "orders"
+WITHIN_S = 120
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    # Long enough for a commit to be seen waiting for a standby that is paused.
+    region = make_region(standby_loss_ms=6_000)
+    region.start()
+    return region
+
+
+@pytest.fixture(scope="module", params=["mariadb", "mysql"])
+def engine(request, region, rds):
+    if request.param == "mysql":
+        roots.add_mysql(region, rds)
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def orders(engine, region, rds):
+    yield MysqlDatabase(region, rds.create(NAME, Engine=engine, MultiAZ=True))
+    rds.delete(NAME)
+
+
+mariadb_only = pytest.mark.parametrize("engine", ["mariadb"], indirect=True)
+
+
+def fail_over(region, rds, database):
+    _, standby = faults.wait_in_sync(region, NAME, WITHIN_S)
+    rds.wait_available(NAME)
+    rds.api.reboot_db_instance(DBInstanceIdentifier=NAME, ForceFailover=True)
+    faults.wait_primary(region, NAME, standby, WITHIN_S)
+    database.serves()
+
+
+def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, orders):
+    _, standby = faults.wait_in_sync(region, NAME)
+    if engine == "mariadb":
+        options, status = ["--rpl-semi-sync-slave-enabled"], "show master status"
+        change, word = "change master to", "master"
+    else:
+        options = [
+            "--plugin-load-add=semisync_replica.so",
+            "--rpl-semi-sync-replica-enabled",
+            "--gtid-mode=ON",
+            "--enforce-gtid-consistency",
+        ]
+        options += [f"--plugin-dir={roots.made('sid')}/usr/lib/mysql/plugin"]
+        status = "show binary log status"
+        change, word = "change replication source to source_ssl = 1,", "source"
+    settings = ("host", "port", "user", "password", "log_file", "log_pos")
+    follow = f"{change} " + ", ".join(f"{word}_{name} = %s" for name in settings)
+    with StockServer(engine, *options, "--replicate-wild-do-table=shop.%") as outside:
+        outside.ask(follow, orders.host, orders.port, MASTER, PASSWORD, *orders.ask(status)[0][:2])
+        outside.ask("start replica")
+        orders.ask("create table acknowledged (id int primary key)")
+        outside.wait("select count(*) from acknowledged", 0)
+        assert orders.ask("show global status like 'rpl_semi_sync_%_clients'")[0][1] == "2"
+        servers = faults.engines(region, standby)
+        for pid in servers:
+            processes.send(pid, signal.SIGSTOP)
+        try:
+            with pytest.raises(pymysql.OperationalError, match="timed out"):
+                orders.ask("insert into acknowledged values (1)", read_timeout=2)
+        finally:
+            for pid in servers:
+                processes.send(pid, signal.SIGCONT)
+        outside.wait("select count(*) from acknowledged", 1)
+
+
+def test_readers_of_the_binary_log_are_told_of_a_failover(region, rds, orders):
+    orders.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
+    fail_over(region, rds, orders)
+    rds.wait_event(NAME, "must go on by GTID")
+
+
+def test_a_replica_goes_on_after_its_relay_log_was_rotated(region, rds, orders):
+    orders.ask("create table rotated (id int primary key)")
+    replica = MysqlDatabase(region, rds.replica("rotated", NAME))
+    for row in range(3):
+        orders.ask(f"insert into rotated values ({row})")
+        replica.wait("select count(*) from rotated", row + 1, within=10)
+        replica.ask("flush local relay logs")
+    rds.delete("rotated")
+
+
+def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, orders):
+    hit = "insert into online values (1, 1) on duplicate key update hits = hits + 1"
+    orders.ask("create table online (id int primary key, hits int) engine = memory")
+    orders.ask("create table durable (id int primary key)")
+    orders.ask(hit)
+    replica = MysqlDatabase(region, rds.replica("replica", NAME))
+    assert replica.one("select count(*) from online") == 0
+    # Each failover restarts a server, which then lacks the rows.
+    for row in range(2):
+        orders.ask(hit)
+        orders.ask(hit)
+        orders.ask(f"insert into durable values ({row})")
+        replica.wait("select count(*) from durable", row + 1)
+        fail_over(region, rds, orders)
+    assert orders.one("select count(*) from online") == 0
+    assert restore(rds, orders, "copy").one("select count(*) from durable") == 2
+    assert "cannot be resynchronized" not in region.log_tail(10_000)
+    orders.ask("drop table online")
+    for name in ("replica", "copy"):
+        rds.delete(name)
+
+
+@mariadb_only
+def test_values_that_each_server_would_draw_itself_are_the_same_in_every_copy(region, rds, orders):
+    read = "select public_id from customer order by id"
+    replica = MysqlDatabase(region, rds.replica("replica", NAME))
+    wait_restorable(rds, NAME)
+    orders.ask("create table customer (id int primary key) select seq as id from seq_1_to_3")
+    orders.ask("alter table customer add column public_id uuid not null default uuid()")
+    drawn = orders.ask(read)
+    fail_over(region, rds, orders)
+    assert orders.ask(read) == drawn
+    assert restore(rds, orders, "copy").ask(read) == drawn
+    until(lambda: replica.ask(read) == drawn, WITHIN_S, "the replica is equal", quiet=replica.ERRORS)
+    rds.wait_event(NAME, "default has other values")
+    for name in ("replica", "copy"):
+        rds.delete(name)
+
+
+@mariadb_only
+def test_a_dump_of_all_databases_locks_nobody_out(region, rds, orders):
+    with StockServer("mariadb") as old:
+        old.ask("create user root@'127.0.0.1'")
+        options, environment = login(old)
+        command = [*program("mariadb", "mariadb-dump"), *options, "--all-databases", "--flush-privileges"]
+        dump = subprocess.run(command, env=environment, capture_output=True, check=True).stdout
+    options, environment = login(orders)
+    subprocess.run([*program("mariadb", "mariadb"), *options], input=dump, env=environment, check=True)
+    rds.wait_event(NAME, "have been restored")
+    with pytest.raises(pymysql.OperationalError, match="denied"):
+        orders.ask("select 1", user="root", password="")
+    fail_over(region, rds, orders)
+    orders.ask("call mysql.rds_show_configuration()")
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+
+
+def test_a_policy_for_passwords_keeps_no_server_from_starting(region, rds, engine, orders):
+    if engine == "mariadb":
+        orders.ask("install soname 'simple_password_check'")
+    else:
+        orders.ask("install component 'file://component_validate_password'")
+    rds.wait_available(NAME)
+    rds.api.reboot_db_instance(DBInstanceIdentifier=NAME)
+    rds.wait_available(NAME)
+    with pytest.raises(pymysql.Error, match="1819"):
+        orders.ask("create user weak identified by 'weak'")
+    rds.modify(NAME, MultiAZ=False)
+    rds.modify(NAME, MultiAZ=True)
+    fail_over(region, rds, orders)
+
+
+@mariadb_only
+def test_a_planned_failover_waits_for_a_standby_that_is_far_behind(region, rds, engine):
+    database = MysqlDatabase(region, rds.create("keyless", Engine=engine, MultiAZ=True))
+    primary, _ = faults.wait_in_sync(region, "keyless")
+    database.ask("create table visit (at int, page varchar(40))")
+    database.ask("insert into visit select seq, md5(seq) from seq_1_to_200000")
+    # The standby scans the table once for each row.
+    database.ask("delete from visit where at > 180000")
+    rds.wait_available("keyless")
+    rds.api.reboot_db_instance(DBInstanceIdentifier="keyless", ForceFailover=True)
+    rds.wait_event("keyless", "far behind")
+    until(lambda: not faults.member(region, "keyless", "standby")["in_sync"], 20, "it is not shown as in sync")
+    assert faults.zone_of(region, "keyless", "primary") == primary
+    database.ask("insert into visit values (0, '')")
+    rds.delete("keyless")
