@@ -15,6 +15,7 @@ from harness.faults import wait_in_sync, wait_primary
 from harness.ledger import Ledger
 from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
+from harness.region import OUTSIDE_TMP
 
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 
@@ -23,6 +24,14 @@ POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 def version():
     """PostgreSQL's in the root."""
     return re.search(r"\d+\.\d+", roots.version(POSTGRES)).group()
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    """Where users have their data: an added engine sees only those folders there that it is shown."""
+    region = make_region(below=OUTSIDE_TMP)
+    region.start()
+    return region
 
 
 def offered(rds, engine="postgres"):
@@ -121,6 +130,18 @@ def test_what_they_hold_is_restored_with_its_log(region, rds, orders, request, m
     assert again.one("select n from kept") == 1
 
 
+def test_a_replica_and_a_snapshot_are_copied_by_the_tools_of_the_root(region, rds, orders):
+    """These copies grow in folders of their own, and connect with the certificates of their member."""
+    assert not region.folder.resolve().is_relative_to("/tmp")
+    orders.ask("create table copied as select 7 as n")
+    Database(region, rds.replica("orders-replica", "orders")).wait("select n from copied", 7)
+    rds.wait_available("orders")
+    rds.api.create_db_snapshot(DBInstanceIdentifier="orders", DBSnapshotIdentifier="by-hand")
+    waiter = rds.api.get_waiter("db_snapshot_available")
+    waiter.wait(DBSnapshotIdentifier="by-hand", WaiterConfig={"Delay": 1, "MaxAttempts": 60})
+    rds.delete("orders-replica")
+
+
 @pytest.mark.parametrize("engine", ["redis", "valkey"])
 def test_a_replication_group_runs_them(region, orders, engine):
     version = re.search(r"v=(\S+)", roots.version(f"/usr/bin/{engine}-server")).group(1)
@@ -141,12 +162,13 @@ def test_memcached_runs_them(region, orders):
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root runs programs as other accounts")
 def test_an_ordinary_user_runs_them_too(make_region, version):
     """In a namespace of users, as only root may mount."""
-    region = make_region(user="nobody")
+    region = make_region(user="nobody", below=OUTSIDE_TMP)
     region.run("engine", "add", "--root", roots.trixie())
     region.start()
     rds = Rds(region)
     plain = Database(region, rds.create("plain", EngineVersion=version))
     assert plain.one("show server_version").split()[0] == version
+    rds.wait("plain", lambda found: found.get("LatestRestorableTime"), "there is a backup")
     region.stop()
 
 

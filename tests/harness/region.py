@@ -20,6 +20,8 @@ ROOT = Path(__file__).resolve().parents[2]
 BINARY = Path(os.environ.get("QUORATE_BIN", ROOT / "target" / "debug" / "quorate")).resolve()
 # Not TMPDIR, which other accounts may not pass through.
 TMP = os.environ.get("QUORATE_TEST_TMP", "/tmp")
+# An engine in a root sees all of /tmp, but of a real data folder only what it is shown.
+OUTSIDE_TMP = os.environ.get("QUORATE_TEST_OUTSIDE_TMP", "/var/tmp")
 COMMAND_S = 60
 START_S = 60
 STOP_S = 60
@@ -46,10 +48,10 @@ class CommandFailed(AssertionError):
 class Region:
     """One installation. `settings` go into its configuration file, over short times that suit tests."""
 
-    def __init__(self, names=("us-east-1",), nodes_per_zone=1, user=None, wrapper=(), **settings):
+    def __init__(self, names=("us-east-1",), nodes_per_zone=1, user=None, wrapper=(), below=TMP, **settings):
         """`user` is an account to run as, for tests that root runs; `wrapper` are words before `quorate up`."""
         # Engines may run as another account, so every folder above theirs must let it through.
-        self.folder = Path(tempfile.mkdtemp(prefix="quorate-test-", dir=TMP))
+        self.folder = Path(tempfile.mkdtemp(prefix="quorate-test-", dir=below))
         self.folder.chmod(0o755)
         self.data = self.folder / "data"
         self.names = list(names)

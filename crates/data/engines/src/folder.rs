@@ -43,6 +43,14 @@ pub struct TlsPem {
 }
 
 impl TlsFiles {
+    /// The folders that an engine in a root has to see to read the files.
+    pub(crate) fn folders(&self) -> Vec<&Path> {
+        let files = [&self.cert, &self.key, &self.ca].into_iter();
+        let mut folders: Vec<&Path> = files.filter_map(|file| file.parent()).collect();
+        folders.dedup();
+        folders
+    }
+
     /// Writes the files, for `account` alone.
     pub(crate) fn write(&self, account: &EngineAccount, pem: &TlsPem) -> Result<(), EngineError> {
         for (path, text) in [

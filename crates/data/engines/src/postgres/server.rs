@@ -1,7 +1,7 @@
 //! Starts a server on a member's folder.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::config::PostgresConfig;
@@ -33,10 +33,11 @@ pub struct PostgresHost {
 }
 
 impl PostgresHost {
-    /// What the programs see: of the host the member's folder, its socket's, and the modules.
-    pub(super) fn view(&self, paths: &MemberPaths) -> Option<View> {
+    /// What the programs see: of the host the member's folder, its socket's, the modules, and the folders in `also`.
+    pub(super) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> Option<View> {
         let [folder, socket] = paths.folder().shown();
-        self.install.view(&[folder, socket, &self.modules])
+        self.install
+            .view(&[&[folder, socket, &self.modules], also].concat())
     }
 }
 
@@ -132,7 +133,7 @@ impl PostgresServer {
             lease,
             listen: config.listen,
             stop: Signal::Interrupt,
-            view: self.host.view(paths),
+            view: self.host.view(paths, &config.tls.folders()),
         });
         Ok(RunningPostgres::adopt(Launched {
             process: process.await?,
@@ -144,7 +145,7 @@ impl PostgresServer {
     }
 }
 
-fn postgres_command(install: &PostgresInstall, data: &std::path::Path) -> Vec<OsString> {
+fn postgres_command(install: &PostgresInstall, data: &Path) -> Vec<OsString> {
     let program: PathBuf = install.program("postgres");
     vec![program.into(), "-D".into(), data.as_os_str().to_owned()]
 }

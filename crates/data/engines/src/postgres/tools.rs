@@ -126,7 +126,7 @@ impl PostgresTools {
                     continue;
                 }
             };
-            let ran = self.run_as("initdb", "initdb", before, args).await?;
+            let ran = self.run_as("initdb", "initdb", before, args, &[]).await?;
             if ran.exit == GuardExit::Ended(0) {
                 return match is_ours {
                     true => locales::mark(folder, &self.host.account)
@@ -196,7 +196,7 @@ impl PostgresTools {
         if let Some(slot) = &upstream.slot {
             args.push(format!("--slot={slot}").into());
         }
-        let ran = self.run("pg_basebackup", args).await?;
+        let ran = self.run("pg_basebackup", args, upstream).await?;
         if ran.exit != GuardExit::Ended(0) {
             return Err(self.failure("pg_basebackup", ran));
         }
@@ -232,7 +232,7 @@ impl PostgresTools {
         let mut args: Vec<OsString> = vec!["--target-pgdata".into(), paths.data().into()];
         args.push("--source-server".into());
         args.push(source.conninfo().into());
-        let ran = self.run("pg_rewind", args).await?;
+        let ran = self.run("pg_rewind", args, source).await?;
         let unmark = || durable::remove(&paths.rewinding()).map_err(marked());
         if ran.exit == GuardExit::Ended(0) {
             unmark()?;
@@ -271,7 +271,9 @@ impl PostgresTools {
             "-c".into(),
             format!("shared_preload_libraries={preload}").into(),
         ];
-        let ran = self.run_as("postgres", "trial", Vec::new(), args).await?;
+        let ran = self
+            .run_as("postgres", "trial", Vec::new(), args, &[])
+            .await?;
         if ran.exit == GuardExit::Ended(0) {
             Ok(())
         } else {
@@ -333,19 +335,29 @@ impl PostgresTools {
         durable::sync_parent(&to).map_err(failed())
     }
 
-    async fn run(&self, tool: &'static str, args: Vec<OsString>) -> Result<Ran, EngineError> {
+    /// Runs a tool that connects to `upstream`. The certificates for that are the member's, also when the copy grows in a folder
+    /// of its own, so a tool in a root has to be shown them.
+    async fn run(
+        &self,
+        tool: &'static str,
+        args: Vec<OsString>,
+        upstream: &Upstream,
+    ) -> Result<Ran, EngineError> {
         let before = locales::before_command_on(&self.host, &self.paths.data())
             .map_err(EngineError::io("unpack the locales"))?;
-        self.run_as(tool, tool, before, args).await
+        self.run_as(tool, tool, before, args, &upstream.tls.folders())
+            .await
     }
 
-    /// Runs a tool whose output goes to the log called `log`, by way of what comes `before` it.
+    /// Runs a tool whose output goes to the log called `log`, by way of what comes `before` it. In a root it sees the
+    /// host's folders in `also`, beside those of its member.
     async fn run_as(
         &self,
         tool: &'static str,
         log: &str,
         before: Vec<OsString>,
         args: Vec<OsString>,
+        also: &[&Path],
     ) -> Result<Ran, EngineError> {
         strays::wait_unlocked(self.paths.folder(), &self.paths.data()).await?;
         let log = self.paths.root().join("log").join(format!("{log}.log"));
@@ -362,7 +374,7 @@ impl PostgresTools {
             cgroup: None,
             lease: None,
             output,
-            view: self.host.view(&self.paths),
+            view: self.host.view(&self.paths, also),
         }
         .spawn()
         .await
