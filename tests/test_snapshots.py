@@ -1,5 +1,7 @@
 """Snapshots of DB instances: taken under load, restored, and what becomes of one when nodes die under it."""
 
+import random
+
 import pytest
 from harness import faults
 from harness.aws import Rds, error_of
@@ -68,6 +70,39 @@ def test_a_snapshot_whose_node_dies_is_taken_all_the_same(region, rds, made, eng
     region.zone("start", zone)
     until(lambda: status(rds, f"{engine}-late") == "available", TAKEN_S, "it is taken by who leads then")
     assert restore(region, rds, engine, f"{engine}-late", f"{engine}-kept").one("select n from kept") == 7
+
+
+@pytest.mark.parametrize("program", DATABASES)
+def test_a_later_snapshot_stores_what_changed_and_outlives_the_one_that_it_shares_with(make_region, program):
+    region = make_region()
+    region.start()
+    rds = Rds(region)
+    database = DATABASES[program](region, rds.create("shop", Engine=program, BackupRetentionPeriod=0))
+    database.ask("create table noise (id int primary key, body text)")
+    noise = random.Random(1)
+    with database.connect() as session:
+        for row in range(600):
+            session.execute("insert into noise values (%s, %s)", (row, noise.randbytes(30_000).hex()))
+
+    def stored():
+        return sum(path.stat().st_size for path in files_below(region.data / "archive/rds/snapshot"))
+
+    # An engine may write its pages only when it stops.
+    rds.api.reboot_db_instance(DBInstanceIdentifier="shop")
+    rds.wait_available("shop")
+    take(rds, "first", "shop")
+    first = stored()
+    database.ask("create table later as select 7 as n")
+    rds.wait_available("shop")
+    take(rds, "second", "shop")
+    assert 0 < stored() - first < first / 2
+    rds.api.delete_db_snapshot(DBSnapshotIdentifier="first")
+    until(lambda: len(rds.api.describe_db_snapshots()["DBSnapshots"]) == 1, 30, "the first one is gone")
+    restored = restore(region, rds, program, "second", "again", BackupRetentionPeriod=0)
+    assert (restored.one("select sum(length(body)) from noise"), restored.one("select n from later")) == (36_000_000, 7)
+    rds.api.delete_db_snapshot(DBSnapshotIdentifier="second")
+    until(lambda: not files_below(region.data / "archive/rds/snapshot"), 30, "nothing of either stays")
+    region.stop()
 
 
 def test_an_instance_goes_once_its_last_snapshot_is_there(region, rds, made, engine):

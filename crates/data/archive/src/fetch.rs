@@ -62,6 +62,21 @@ impl Archive {
         Ok(description.info)
     }
 
+    /// Fetches an object into memory, checked. It is for objects whose writer bounds their size.
+    ///
+    /// # Errors
+    /// As [`Archive::fetch_file`].
+    pub async fn fetch_bytes(&self, name: &ObjectName) -> Result<Vec<u8>, ArchiveError> {
+        let description = self.description(name).await?;
+        let description =
+            description.ok_or_else(|| ArchiveError::NotFound { name: name.clone() })?;
+        let (mut parts, mut bytes) = (self.read(name, &description).await?, Vec::new());
+        while let Some(part) = parts.next().await? {
+            bytes.extend_from_slice(&part);
+        }
+        Ok(bytes)
+    }
+
     /// Begins to read an object's bytes.
     pub(crate) async fn read(
         &self,

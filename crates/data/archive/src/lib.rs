@@ -1,7 +1,7 @@
 //! Named immutable objects in a local folder or an S3 bucket.
 //!
 //! Owns how an object lies there: its bytes, the description beside them, and the order of steps after which an
-//! acknowledged object survives a crash. Objects go from file to file, in parts: none is ever held in memory.
+//! acknowledged object survives a crash. Objects of any size go from file to file, in parts; small ones may come from memory.
 //! Must not know what an object is (a snapshot, a backup), who may read it, or when it may go.
 
 mod archive;

@@ -1,12 +1,13 @@
 //! Storing: from a file, in parts, under an id of its own; then the name is claimed.
 
+use std::io::Cursor;
 use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
 use object_store::path::Path as Key;
 use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 use tokio::fs::File;
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::bounds::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::description::{DataId, Description};
@@ -29,7 +30,32 @@ impl Archive {
         file: &Path,
     ) -> Result<ObjectInfo, ArchiveError> {
         self.check_writable("storing", name)?;
-        let mut source = Source::open(file).await?;
+        self.store_from(name, Source::open(file).await?).await
+    }
+
+    /// As [`Archive::store_file`], of bytes that are in memory.
+    ///
+    /// # Errors
+    /// As [`Archive::store_file`].
+    pub async fn store_bytes(
+        &self,
+        name: &ObjectName,
+        bytes: Bytes,
+    ) -> Result<ObjectInfo, ArchiveError> {
+        self.check_writable("storing", name)?;
+        let source = Source {
+            file: Box::new(Cursor::new(bytes)),
+            doing: self.doing("reading", name),
+            summing: Summing::default(),
+        };
+        self.store_from(name, source).await
+    }
+
+    async fn store_from(
+        &self,
+        name: &ObjectName,
+        mut source: Source,
+    ) -> Result<ObjectInfo, ArchiveError> {
         // Cheap, before gigabytes are sent; the claim decides.
         if self.description(name).await?.is_some() {
             return Err(ArchiveError::AlreadyThere { name: name.clone() });
@@ -114,9 +140,9 @@ impl Archive {
     }
 }
 
-/// The file that is read, in parts, with the sum over what was read.
+/// What is read, in parts, with the sum over what was read.
 struct Source {
-    file: File,
+    file: Box<dyn AsyncRead + Send + Unpin>,
     doing: String,
     summing: Summing,
 }
@@ -130,7 +156,7 @@ impl Source {
         let size_bytes = metadata.map_err(ArchiveError::io(doing.clone()))?.len();
         check_size(&path.display().to_string(), size_bytes)?;
         Ok(Source {
-            file,
+            file: Box::new(file),
             doing,
             summing: Summing::default(),
         })

@@ -1,15 +1,17 @@
 //! Chains of backups: bases, the log that goes on from them, the moments that can be restored, what may go.
 //!
-//! Owns the bookkeeping and the decisions, which are pure, and the files in which a server's log is archived. Must not know
-//! what a base holds, which engine wrote a log, who archives it, or where objects lie.
+//! Owns the bookkeeping and the decisions, which are pure, and the files in which a server's data and log are archived. Must not
+//! know what the data means, which engine wrote a log, who archives it, or where objects lie.
 
 mod chain;
+mod packs;
 mod piece;
 mod retention;
 
 pub use chain::{
     ArchivedFile, LogChain, LogRun, add_file, begin_chain, end_chain, open_chain, stand_idle,
 };
+pub use packs::{FullPack, Manifest, PACK_BYTES, Pack, Packer, Unpacker};
 pub use piece::{PIECE_BYTES_MAX, PieceError, PieceHeader, PieceReader, Slice, write_piece};
 pub use retention::{
     BASE_AGE_MAX_MS, BASE_PAUSE_MS, Base, Expired, Restorable, RestorePlan, Unrestorable,

@@ -9,7 +9,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::MetadataExt;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -17,6 +17,8 @@ use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
+
+use crate::packs::is_within;
 
 const MAGIC: &[u8] = b"quorate-log-piece 1\n";
 /// Far above what a header with all its slices has.
@@ -157,10 +159,7 @@ impl PieceReader {
     pub fn lay_down(mut self, folder: &Path) -> Result<PieceHeader, PieceError> {
         for slice in &self.header.slices {
             let name = Path::new(&slice.file);
-            let is_plain = name
-                .components()
-                .all(|part| matches!(part, Component::Normal(_)));
-            if !is_plain || slice.file.is_empty() {
+            if !is_within(&slice.file) {
                 return Err(PieceError::Damaged(format!(
                     "`{}` is not a valid file name",
                     slice.file

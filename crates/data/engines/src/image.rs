@@ -1,9 +1,9 @@
 //! A data folder as one file: so it goes to an archive, and comes back.
 //!
-//! Format 1 is a tar in gzip. Format 2 is several of these, one behind the other, so one reader takes both.
+//! It is a tar in gzip, or several of these, one behind the other: format 1 of snapshots.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
 use flate2::Compression;
@@ -51,18 +51,32 @@ pub(crate) fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
 pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
     account.make_private_dir(folder)?;
     let unpacked = || -> io::Result<()> {
-        let from = MultiGzDecoder::new(BufReader::new(File::open(file)?));
-        let mut archive = tar::Archive::new(from);
+        let mut archive = tar::Archive::new(open_tar(file)?);
         archive.set_preserve_permissions(true);
         archive.set_ignore_zeros(true);
         archive.unpack(folder)
     };
-    let failed = || EngineError::io(format!("unpack {}", folder.display()));
-    unpacked().map_err(failed())?;
+    unpacked().map_err(EngineError::io(format!("unpack {}", folder.display())))?;
+    hand_over(folder, account)
+}
+
+/// The tar in a packed file.
+///
+/// # Errors
+/// Those of the file.
+pub fn open_tar(file: &Path) -> io::Result<impl Read + use<>> {
+    Ok(MultiGzDecoder::new(BufReader::new(File::open(file)?)))
+}
+
+/// Gives a data folder that this process has written to the engines' account, and makes it durable. Blocks.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub fn hand_over(folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
     account.chown_tree(folder)?;
     // The folder itself has the mode of the one that was packed.
     account.make_private_dir(folder)?;
-    durable::sync_below(folder).map_err(failed())
+    durable::sync_below(folder).map_err(EngineError::io(format!("sync {}", folder.display())))
 }
 
 /// Bytes of the files below a folder; those that vanish meanwhile count for nothing.

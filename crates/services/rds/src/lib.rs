@@ -11,5 +11,6 @@ pub mod decide;
 pub mod events;
 pub mod logs;
 pub mod model;
+pub mod packs;
 pub mod parameters;
 pub mod secrets;

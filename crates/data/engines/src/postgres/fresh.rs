@@ -90,6 +90,15 @@ impl MemberPaths {
     pub fn prepare_image(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
         self.discard_image()?;
         self.require_room()?;
+        self.prepare_passage(account)
+    }
+
+    /// As [`MemberPaths::prepare_image`], for a copy that only passes through, and needs no room.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn prepare_passage(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+        self.discard_image()?;
         let image = MemberPaths::new(&self.image(), account)?;
         for folder in [self.image(), self.image().join("log")] {
             account.make_private_dir(&folder)?;

@@ -17,6 +17,7 @@ use super::modules::Modules;
 use super::paths::{DataState, MemberPaths};
 use super::preload::preloaded;
 use super::server::PostgresHost;
+use super::stream::{BackupPipe, hold_log};
 use crate::durable;
 use crate::error::EngineError;
 use crate::guard::{GuardExit, GuardedCommand};
@@ -27,6 +28,8 @@ use crate::strays;
 /// Locales for the data, the wished-for first. The first one is ours (`locales`); the others sort by byte. So members on
 /// hosts with different C libraries agree on the order in their indexes.
 const LOCALES: [&str; 3] = ["en_US.UTF-8", "C.UTF-8", "C"];
+/// What `pg_basebackup` is always told.
+const COPY: [&str; 3] = ["--checkpoint=fast", "--no-password", "--no-manifest"];
 /// How long reading a control file may take.
 const CONTROLDATA_WAIT: Duration = Duration::from_secs(30);
 
@@ -178,17 +181,38 @@ impl PostgresTools {
         joined.map_err(EngineError::io("pack the copy into one file"))
     }
 
+    /// As [`PostgresTools::base_backup`], into a pipe. Only success here says that the tar in it was whole.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`], [`EngineError::Tool`]; the latter also when the server has logged more meanwhile than a slot may keep.
+    pub async fn streamed_backup(
+        &self,
+        upstream: &Upstream,
+        pipe: BackupPipe,
+    ) -> Result<(), EngineError> {
+        const TOOL: &str = "pg_basebackup";
+        let _slot = hold_log(upstream).await?;
+        // The shell sends the tool's output to its first word.
+        let mut before: Vec<OsString> = ["/bin/sh", "-c", "exec \"$@\" >\"$0\""]
+            .map(OsString::from)
+            .into();
+        before.push(pipe.path.clone().into());
+        let to_pipe = ["--format=tar", "--pgdata=-", "--wal-method=fetch"];
+        let mut args: Vec<OsString> = to_pipe.iter().chain(&COPY).map(OsString::from).collect();
+        args.extend(["--dbname".into(), upstream.conninfo().into()]);
+        let ran = self
+            .run_as(TOOL, TOOL, before, args, &upstream.tls.folders())
+            .await?;
+        if ran.exit != GuardExit::Ended(0) {
+            return Err(self.failure(TOOL, ran));
+        }
+        Ok(())
+    }
+
     async fn copy(&self, upstream: &Upstream, options: &[&str]) -> Result<(), EngineError> {
         self.make_way()?;
-        let mut args: Vec<OsString> = [
-            "--wal-method=stream",
-            "--checkpoint=fast",
-            "--no-password",
-            "--no-manifest",
-        ]
-        .map(OsString::from)
-        .into();
-        args.extend(options.iter().map(OsString::from));
+        let mut args: Vec<OsString> = vec!["--wal-method=stream".into()];
+        args.extend(COPY.iter().chain(options).map(OsString::from));
         args.push("--pgdata".into());
         args.push(self.paths.copying().into());
         args.push("--dbname".into());

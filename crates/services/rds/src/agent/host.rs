@@ -139,6 +139,7 @@ impl AgentHost {
         let host = Host {
             engines: installs.versions(),
             volumes_refused: volumes_refused(),
+            reads_packs: true,
             missing_libraries: installs.missing_libraries(),
             without_tokens: installs.without_tokens(),
         };

@@ -33,6 +33,7 @@ mod statistics;
 mod steps;
 mod storage;
 mod sync;
+mod taking;
 mod trial;
 mod upgrade;
 mod upgrade_tool;

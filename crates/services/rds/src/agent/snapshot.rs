@@ -5,19 +5,17 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::sync::Arc;
 
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_backup::{LogChain, PieceError, open_chain};
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Stored, Txn, retry};
-use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql};
+use quorate_control::{CatalogError, NodeRecord, Stored, Txn, View, retry};
+use quorate_engines::mysql::{CopyPlace, Pausing};
 use quorate_engines::postgres::{
-    MemberPaths, PostgresTools, ReplicationPeer, RunningPostgres, Upstream, WalPosition,
-    replication_peers,
+    BackupPipe, MemberPaths, PostgresTools, ReplicationPeer, RunningPostgres, Upstream,
+    WalPosition, replication_peers,
 };
 use quorate_engines::{EngineError, image};
 
@@ -27,16 +25,17 @@ use crate::agent::member::Member;
 use crate::agent::mysql::admin_password;
 use crate::agent::server::Server;
 use crate::agent::settings::{application_name, prepare_folder};
+use crate::agent::taking::{Attempt, Format, PACKED, PostgresSource, Source, Taken};
 use crate::api::resource_id;
 use crate::clusters::model::SnapshotStatus;
 use crate::events::instance_snapshot_event;
 use crate::model::{
-    EventCategory, InstanceBackup, LogOffset, LogPlace, Restore, Snapshot, SnapshotObject,
+    EventCategory, Host, InstanceBackup, LogPlace, Restore, Snapshot, SnapshotObject,
 };
+use crate::packs::{self, PacksError};
 
 /// How often a snapshot is tried before it has failed.
 const FAILURES_MAX: u32 = 3;
-const PACKED: &str = "data.tar.gz";
 
 /// Why a snapshot was not taken, or not laid down.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +46,8 @@ pub(crate) enum SnapshotError {
     Archive(#[from] ArchiveError),
     #[error(transparent)]
     Catalog(CatalogError),
+    #[error(transparent)]
+    Packs(#[from] PacksError),
     #[error(transparent)]
     Piece(#[from] PieceError),
     #[error("{0} does not contain the expected log")]
@@ -64,24 +65,10 @@ pub(crate) struct Taking {
     task: JoinHandle<Result<Taken, SnapshotError>>,
 }
 
-/// A snapshot that is in the archive.
-struct Taken {
-    object: SnapshotObject,
-    /// Why clients had to wait for it, where that was long.
-    paused: Option<&'static str>,
-}
-
 impl Drop for Taking {
     fn drop(&mut self) {
         self.task.abort();
     }
-}
-
-/// What a copy is made of.
-enum Source {
-    /// With the primary's data folder, whose size is told.
-    Postgres(Box<(PostgresTools, Upstream, PathBuf)>),
-    Mysql(Box<(Arc<RunningMysql>, CopyPlace, Pausing)>),
 }
 
 impl Member {
@@ -135,7 +122,15 @@ impl Member {
         snapshot: &Snapshot,
     ) -> Result<JoinHandle<Result<Taken, SnapshotError>>, SnapshotError> {
         let archive = self.archive()?;
-        let image = self.paths.prepare_image(&self.host.account)?;
+        let view = self.host.catalog.view();
+        let in_packs = all_read_packs(view).map_err(SnapshotError::Catalog)?;
+        let is_last_attempt = snapshot.failures + 1 >= FAILURES_MAX;
+        // The last attempt needs room for a copy, and no slot that has a limit.
+        let streams = in_packs && !is_last_attempt && self.server().is_some();
+        let image = match streams {
+            true => self.paths.prepare_passage(&self.host.account)?,
+            false => self.paths.prepare_image(&self.host.account)?,
+        };
         // Looked at before the copy begins: log of before that is not needed.
         let backup = self.host.catalog.view().read(&self.resource_id);
         let backup: Option<Stored<InstanceBackup>> = backup.map_err(SnapshotError::Catalog)?;
@@ -164,10 +159,15 @@ impl Member {
                 };
                 let host = self.postgres(look).map_err(unprepared)?;
                 let tools = PostgresTools::new(host, image.clone());
-                Source::Postgres(Box::new((tools, upstream, self.paths.data())))
+                let pipe = streams.then(|| BackupPipe::open(&image, &self.host.account));
+                Source::Postgres(Box::new(PostgresSource {
+                    tools,
+                    upstream,
+                    data: self.paths.data(),
+                    pipe: pipe.transpose()?,
+                }))
             }
             Server::Mysql(running) => {
-                let is_last_attempt = snapshot.failures + 1 >= FAILURES_MAX;
                 let pausing = if is_last_attempt {
                     Pausing::Always
                 } else {
@@ -177,14 +177,41 @@ impl Member {
                 Source::Mysql(Box::new((running, place, pausing)))
             }
         };
-        let name = format!("{}/{}", snapshot.folder(), resource_id("data"));
-        let name: ObjectName = name.parse()?;
+        // What a trial could not restore may be damaged.
+        let is_suspect = backup.trial.is_some_and(|trial| trial.failure.is_some());
+        let earlier = self.newest_in_packs()?.filter(|_| !is_suspect);
+        let attempt = Attempt {
+            place: image,
+            archive,
+            stem: format!("{}/{}", snapshot.folder(), resource_id("data")),
+            format: if in_packs {
+                Format::Packs { earlier }
+            } else {
+                Format::OneObject
+            },
+            log_from,
+        };
         let done = self.grown.clone();
         Ok(tokio::spawn(async move {
-            let taken = take(source, image, archive, name, log_from).await;
+            let taken = attempt.take(source).await;
             done.notify_one();
             taken
         }))
+    }
+
+    /// The instance's newest snapshot whose packs the next one may share. None is removed while that one is `creating`.
+    fn newest_in_packs(&self) -> Result<Option<SnapshotObject>, SnapshotError> {
+        let all = self.host.catalog.view().list::<Snapshot>();
+        let all = all
+            .map_err(SnapshotError::Catalog)?
+            .into_iter()
+            .map(|stored| stored.record);
+        let own = all.filter(|s| {
+            s.instance_resource_id == self.resource_id && s.status == SnapshotStatus::Available
+        });
+        let objects =
+            own.filter_map(|snapshot| snapshot.object.filter(SnapshotObject::is_manifest));
+        Ok(objects.max_by_key(|object| object.complete_at))
     }
 
     fn copy_place(&self, look: &Look, image: &MemberPaths) -> Result<CopyPlace, StepError> {
@@ -265,9 +292,15 @@ impl Member {
             let archive = self.archive()?;
             let name: ObjectName = restore.object.name.parse()?;
             let place = self.paths.prepare_image(&self.host.account)?;
+            let (data, account) = (place.data(), self.host.account.clone());
+            if restore.object.is_manifest() {
+                account.make_private_dir(&data)?;
+                packs::unpack(&archive, &restore.object, &data).await?;
+                spawn_blocking(move || image::hand_over(&data, &account)).await??;
+                return Ok(place);
+            }
             let file = place.root().join(PACKED);
             archive.fetch_file(&name, &file, None).await?;
-            let (data, account) = (place.data(), self.host.account.clone());
             let packed = file.clone();
             spawn_blocking(move || image::unpack(&packed, &data, &account)).await??;
             fs::remove_file(&file).map_err(EngineError::io("remove the unpacked files"))?;
@@ -307,43 +340,15 @@ async fn copied_standby(
     Ok(peers.iter().any(has_applied).then_some(address))
 }
 
-async fn take(
-    source: Source,
-    place: MemberPaths,
-    archive: Archive,
-    name: ObjectName,
-    log_from: Option<LogOffset>,
-) -> Result<Taken, SnapshotError> {
-    let file = place.root().join(PACKED);
-    let mut paused = None;
-    let (complete_at, data_bytes) = match source {
-        Source::Postgres(source) => {
-            let (tools, upstream, data) = *source;
-            tools.packed_backup(&upstream, &file).await?;
-            (
-                UnixMillis::now(),
-                spawn_blocking(move || image::bytes_below(&data)).await?,
-            )
-        }
-        Source::Mysql(source) => {
-            let (data, file) = (place.data(), file.clone());
-            let (server, to, pausing) = *source;
-            paused = server.copy(to, pausing).await?;
-            (
-                UnixMillis::now(),
-                spawn_blocking(move || image::pack(&data, &file)).await??,
-            )
-        }
+/// Whether every node of the region has reported that it reads snapshots in packs. An older one would remove packs that are shared.
+fn all_read_packs(view: &View) -> Result<bool, CatalogError> {
+    let hosts = view.list::<Host>()?;
+    let reads = |node: &Stored<NodeRecord>| {
+        hosts
+            .iter()
+            .any(|host| host.id == node.id && host.record.reads_packs)
     };
-    let stored = archive.store_file(&name, &file).await?;
-    let object = SnapshotObject {
-        name: name.to_string(),
-        size_bytes: stored.size_bytes,
-        data_bytes,
-        log_from,
-        complete_at: Some(complete_at),
-    };
-    Ok(Taken { object, paused })
+    Ok(view.list::<NodeRecord>()?.iter().all(reads))
 }
 
 fn unprepared(error: StepError) -> EngineError {

@@ -11,7 +11,8 @@ use quorate_control::{CatalogError, Record, Replica, Stored, Txn};
 
 use crate::clusters::model::{ClusterBackup, SnapshotStatus};
 use crate::events::{ResourceOwner, instance_snapshot_event};
-use crate::model::{EventCategory, InstanceBackup, Snapshot};
+use crate::model::{EventCategory, InstanceBackup, Snapshot, SnapshotObject};
+use crate::packs::{self, PacksError};
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
@@ -21,6 +22,9 @@ pub enum UpkeepError {
     /// The archive.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
+    /// A manifest.
+    #[error(transparent)]
+    Packs(#[from] PacksError),
     /// The catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
@@ -67,7 +71,7 @@ async fn look(
         return Ok(());
     }
     let mut all: Vec<Stored<Snapshot>> = replica.catalog().list().await?;
-    while let Some(at) = all.iter().position(is_going) {
+    while let Some(at) = all.iter().position(|one| may_go(&one.record, &all)) {
         let snapshot = all.swap_remove(at);
         let record = &snapshot.record;
         match archive {
@@ -144,25 +148,105 @@ pub async fn remove_old_log<R: ArchivedLog>(
     }
 }
 
-/// Removes a snapshot's object, and what attempts have left, but for what another snapshot has, too.
+/// Whether a snapshot is to go, and may. A snapshot that is being taken may come to share its packs, and has no manifest yet that
+/// would say so.
+fn may_go(snapshot: &Snapshot, all: &[Stored<Snapshot>]) -> bool {
+    let is_taken = |other: &Stored<Snapshot>| {
+        other.record.status == SnapshotStatus::Creating
+            && other.record.instance_resource_id == snapshot.instance_resource_id
+    };
+    let has_packs = snapshot
+        .object
+        .as_ref()
+        .is_some_and(SnapshotObject::is_manifest);
+    snapshot.status == SnapshotStatus::Deleting && !(has_packs && all.iter().any(is_taken))
+}
+
+/// Removes a snapshot's objects, and what attempts have left, but for what another snapshot needs.
 async fn remove_objects(
     archive: &Archive,
     snapshot: &Snapshot,
     others: &[Stored<Snapshot>],
 ) -> Result<(), UpkeepError> {
-    let folder: ObjectName = snapshot.folder().parse()?;
-    let mut names = archive.list(Some(&folder)).await?;
-    if let Some(object) = &snapshot.object {
-        names.push(object.name.parse()?);
+    let mut needed = BTreeSet::new();
+    for other in others.iter().map(|other| &other.record) {
+        if other.instance_resource_id == snapshot.instance_resource_id {
+            needed.extend(objects_of(archive, other).await?);
+        }
     }
-    for name in names {
-        let has = |other: &Stored<Snapshot>| {
-            let object = other.record.object.as_ref();
-            object.is_some_and(|object| object.name == name.to_string())
-        };
-        if !others.iter().any(has) {
+    for name in objects_of(archive, snapshot).await? {
+        if !needed.contains(&name) {
+            archive.remove(&name).await?;
+        }
+    }
+    for name in archive.list(Some(&snapshot.folder().parse()?)).await? {
+        if !needed.contains(&name) {
             archive.remove(&name).await?;
         }
     }
     Ok(())
+}
+
+/// What a snapshot needs in the archive. Its manifest comes last, so that a removal that is cut short can go on.
+async fn objects_of(
+    archive: &Archive,
+    snapshot: &Snapshot,
+) -> Result<Vec<ObjectName>, UpkeepError> {
+    let Some(object) = &snapshot.object else {
+        return Ok(Vec::new());
+    };
+    let manifest = packs::read_if_whole(archive, object)
+        .await?
+        .unwrap_or_default();
+    let names = manifest
+        .packs()
+        .iter()
+        .map(|pack| &pack.name)
+        .chain([&object.name]);
+    Ok(names.map(|name| name.parse()).collect::<Result<_, _>>()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::tests::world::World as Region;
+
+    #[tokio::test]
+    async fn packs_stay_while_another_snapshot_of_their_instance_is_taken() {
+        let region = Region::new().await;
+        for id in ["one", "two"] {
+            region.available(id, "").await;
+        }
+        let of = async |id: &str, status, name: &str| Snapshot {
+            status,
+            object: Some(SnapshotObject {
+                name: name.to_owned(),
+                size_bytes: 1,
+                data_bytes: 1,
+                log_from: None,
+                complete_at: None,
+            }),
+            ..Snapshot::of(
+                id,
+                &region.instance(id).await,
+                String::from("s"),
+                UnixMillis(0),
+            )
+        };
+        let taken = of("one", SnapshotStatus::Creating, "next").await;
+        region
+            .catalog
+            .commit(Txn::new().insert("next", &taken))
+            .await
+            .unwrap();
+        let all = region.catalog.list().await.unwrap();
+        for (id, name, goes) in [
+            ("one", "a.manifest", false),
+            ("one", "a", true),
+            ("two", "a.manifest", true),
+        ] {
+            let going = of(id, SnapshotStatus::Deleting, name).await;
+            assert_eq!(may_go(&going, &all), goes, "{id} {name}");
+        }
+    }
 }

@@ -47,6 +47,7 @@ mod tests {
         Host {
             engines: versions.iter().map(engine).collect(),
             volumes_refused: None,
+            reads_packs: true,
             missing_libraries: Default::default(),
             without_tokens: Default::default(),
         }

@@ -22,6 +22,9 @@ pub struct Host {
     /// The versions of programs whose users cannot come in with tokens there, with the reason.
     #[serde(default)]
     pub without_tokens: BTreeMap<String, String>,
+    /// Whether the node reads snapshots in packs, and knows which packs must stay when one is removed.
+    #[serde(default)]
+    pub reads_packs: bool,
 }
 
 /// An engine that a host can run.

@@ -52,7 +52,7 @@ pub struct Snapshot {
 pub struct SnapshotObject {
     /// Its name there.
     pub name: String,
-    /// Its size there.
+    /// Its size there, with all packs that it needs.
     pub size_bytes: u64,
     /// Bytes of the data.
     pub data_bytes: u64,
@@ -62,6 +62,17 @@ pub struct SnapshotObject {
     /// By when it was complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete_at: Option<UnixMillis>,
+}
+
+impl SnapshotObject {
+    /// What the name of a manifest ends with. The name tells the format, as an older gateway drops fields when it copies a record.
+    pub const MANIFEST_ENDING: &'static str = ".manifest";
+
+    /// Whether it is the manifest of packs (format 2), and not the data itself (format 1).
+    #[must_use]
+    pub fn is_manifest(&self) -> bool {
+        self.name.ends_with(Self::MANIFEST_ENDING)
+    }
 }
 
 /// What an instance begins with.

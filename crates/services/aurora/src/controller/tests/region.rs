@@ -82,6 +82,7 @@ impl Region {
                 version: "15.18".into(),
             }],
             volumes_refused: None,
+            reads_packs: true,
             missing_libraries: std::collections::BTreeMap::new(),
             without_tokens: std::collections::BTreeMap::new(),
         };

@@ -162,6 +162,7 @@ impl World {
                     })
                     .collect(),
                 volumes_refused: None,
+                reads_packs: true,
                 missing_libraries: std::collections::BTreeMap::new(),
                 without_tokens: std::collections::BTreeMap::new(),
             };

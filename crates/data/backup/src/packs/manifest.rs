@@ -1,0 +1,139 @@
+//! What a snapshot in packs consists of.
+//!
+//! Format 2 of snapshots: the line `quorate-snapshot 2`, then the manifest in postcard, in zstd with its checksum.
+
+use std::io::{self, Write};
+use std::path::{Component, Path};
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+
+const MAGIC: &[u8] = b"quorate-snapshot 2\n";
+/// Bytes of a chunk, but for the last one of a file.
+pub(super) const CHUNK_BYTES: usize = 4 << 20;
+/// An older pack is not shared further. So damage to one reaches a week of snapshots at most.
+const SHARED_FOR_MS: u64 = 7 * 24 * 3_600_000;
+
+/// A data folder, by where its bytes lie.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// By their relative paths.
+    pub(super) folders: Vec<String>,
+    pub(super) files: Vec<FileEntry>,
+    pub(super) chunks: Vec<Chunk>,
+    pub(super) packs: Vec<Pack>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FileEntry {
+    pub(super) path: String,
+    /// Indexes of `chunks`.
+    pub(super) chunks: Vec<usize>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Chunk {
+    pub(super) sum: [u8; 32],
+    pub(super) bytes: u64,
+    /// An index of `packs`, and the place in that pack.
+    pub(super) pack: usize,
+    pub(super) at: u64,
+    pub(super) stored_bytes: u64,
+}
+
+/// One object of the archive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pack {
+    /// Its name there.
+    pub name: String,
+    /// Its size there.
+    pub bytes: u64,
+    /// When its snapshot was begun.
+    pub made_at: UnixMillis,
+}
+
+impl Manifest {
+    /// The packs that a restore needs.
+    #[must_use]
+    pub fn packs(&self) -> &[Pack] {
+        &self.packs
+    }
+
+    /// Bytes of all files.
+    #[must_use]
+    pub fn data_bytes(&self) -> u64 {
+        let chunks = self.files.iter().flat_map(|file| &file.chunks);
+        chunks.map(|chunk| self.chunks[*chunk].bytes).sum()
+    }
+
+    /// The packs that the next snapshot may share: those that are young, and of which this one still needs half or more.
+    #[must_use]
+    pub fn worth_sharing(&self, now: UnixMillis) -> Vec<&Pack> {
+        let mut needed = vec![0; self.packs.len()];
+        for chunk in &self.chunks {
+            needed[chunk.pack] += chunk.stored_bytes;
+        }
+        let is_worth = |(pack, needed): &(&Pack, u64)| {
+            needed * 2 >= pack.bytes && now.millis_since(pack.made_at) < SHARED_FOR_MS
+        };
+        let packs = self.packs.iter().zip(needed).filter(is_worth);
+        packs.map(|(pack, _)| pack).collect()
+    }
+
+    /// The bytes that are stored.
+    ///
+    /// # Errors
+    /// When there is no memory to compress with.
+    pub fn encode(&self) -> io::Result<Vec<u8>> {
+        let mut packed = zstd::Encoder::new(MAGIC.to_vec(), 1)?;
+        packed.include_checksum(true)?;
+        packed.write_all(&postcard::to_stdvec(self).map_err(io::Error::other)?)?;
+        packed.finish()
+    }
+
+    /// Reads what [`Manifest::encode`] gave.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidData`] when it is damaged or of another version.
+    pub fn decode(bytes: &[u8]) -> io::Result<Manifest> {
+        let packed = bytes.strip_prefix(MAGIC);
+        let packed = packed.ok_or_else(|| damaged("its manifest has an unknown version"))?;
+        let plain = zstd::decode_all(packed).map_err(damaged)?;
+        let manifest: Manifest = postcard::from_bytes(&plain).map_err(damaged)?;
+        if manifest.is_sound() {
+            Ok(manifest)
+        } else {
+            Err(damaged("its manifest names something outside itself"))
+        }
+    }
+
+    fn is_sound(&self) -> bool {
+        let mut paths = self
+            .folders
+            .iter()
+            .chain(self.files.iter().map(|file| &file.path));
+        let mut used = self.files.iter().flat_map(|file| &file.chunks);
+        let fits = |chunk: &Chunk| {
+            let end = chunk.at.checked_add(chunk.stored_bytes);
+            let pack = self.packs.get(chunk.pack).zip(end);
+            chunk.bytes <= CHUNK_BYTES as u64 && pack.is_some_and(|(pack, end)| end <= pack.bytes)
+        };
+        paths.all(|path| is_within(path))
+            && used.all(|chunk| *chunk < self.chunks.len())
+            && self.chunks.iter().all(fits)
+    }
+}
+
+/// Whether a path stays within the folder that it is relative to.
+pub(crate) fn is_within(path: &str) -> bool {
+    let mut parts = Path::new(path).components();
+    !path.is_empty() && parts.all(|part| matches!(part, Component::Normal(_)))
+}
+
+pub(super) fn damaged(why: impl ToString) -> io::Error {
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("the snapshot is damaged: {}", why.to_string()),
+    )
+}

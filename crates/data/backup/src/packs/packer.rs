@@ -1,0 +1,229 @@
+//! Cuts files into chunks, and fills packs with those that the archive does not have.
+
+use std::collections::HashMap;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Component, Path, PathBuf};
+
+use sha2::{Digest, Sha256};
+
+use quorate_base::UnixMillis;
+
+use super::manifest::{CHUNK_BYTES, Chunk, FileEntry, Manifest, Pack};
+
+/// A pack is full from this size on.
+pub const PACK_BYTES: usize = 64 << 20;
+
+/// A pack that is to be stored.
+#[derive(Debug)]
+pub struct FullPack {
+    /// Its name in the archive.
+    pub name: String,
+    /// Its content.
+    pub bytes: Vec<u8>,
+}
+
+/// Makes one snapshot. All of its methods block.
+pub struct Packer<S> {
+    manifest: Manifest,
+    /// What the names of its packs begin with.
+    stem: String,
+    now: UnixMillis,
+    pack_bytes: usize,
+    store: S,
+    /// The manifest's chunks by their sums, and its packs by their names.
+    chunks: HashMap<[u8; 32], usize>,
+    packs: HashMap<String, usize>,
+    /// The chunks of an earlier snapshot that may be shared, and its packs.
+    earlier: (HashMap<[u8; 32], Chunk>, Vec<Pack>),
+    /// The pack that is being filled, with its index.
+    open: Option<(usize, Vec<u8>)>,
+    compressor: zstd::bulk::Compressor<'static>,
+}
+
+impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
+    /// Each pack of about `pack_bytes` goes to `store`, under a name that begins with `stem`.
+    ///
+    /// # Errors
+    /// When there is no memory to compress with.
+    pub fn new(
+        stem: String,
+        now: UnixMillis,
+        pack_bytes: usize,
+        store: S,
+    ) -> io::Result<Packer<S>> {
+        Ok(Packer {
+            manifest: Manifest::default(),
+            stem,
+            now,
+            pack_bytes,
+            store,
+            chunks: HashMap::new(),
+            packs: HashMap::new(),
+            earlier: Default::default(),
+            open: None,
+            compressor: zstd::bulk::Compressor::new(1)?,
+        })
+    }
+
+    /// Stores nothing again that lies in some of an earlier snapshot's packs.
+    pub fn share(&mut self, earlier: Manifest, is_shared: impl Fn(&Pack) -> bool) {
+        let chunks = earlier.chunks.into_iter();
+        let chunks = chunks.filter(|chunk| is_shared(&earlier.packs[chunk.pack]));
+        self.earlier = (
+            chunks.map(|chunk| (chunk.sum, chunk)).collect(),
+            earlier.packs,
+        );
+    }
+
+    /// Adds all that lies below a folder.
+    ///
+    /// # Errors
+    /// Those of the files and of `store`; also for what is neither file nor folder.
+    pub fn add_tree(&mut self, top: &Path) -> io::Result<()> {
+        let mut waiting = vec![PathBuf::new()];
+        while let Some(folder) = waiting.pop() {
+            for entry in fs::read_dir(top.join(&folder))? {
+                let entry = entry?;
+                let (path, kind) = (folder.join(entry.file_name()), entry.file_type()?);
+                if kind.is_dir() {
+                    self.manifest.folders.push(relative(&path)?);
+                    waiting.push(path);
+                } else if kind.is_file() {
+                    self.add_file(&path, File::open(entry.path())?)?;
+                } else {
+                    return Err(unstorable(&path));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds what a tar holds, or several behind each other, and reads it to its end.
+    ///
+    /// # Errors
+    /// As [`Packer::add_tree`].
+    pub fn add_tar(&mut self, from: impl Read) -> io::Result<()> {
+        let mut archive = tar::Archive::new(from);
+        archive.set_ignore_zeros(true);
+        for entry in archive.entries()? {
+            let entry = entry?;
+            let path = entry.path()?.into_owned();
+            match entry.header().entry_type() {
+                tar::EntryType::Directory => self.manifest.folders.push(relative(&path)?),
+                tar::EntryType::Regular => self.add_file(&path, entry)?,
+                _ => return Err(unstorable(&path)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores the last pack, and tells what the snapshot consists of.
+    ///
+    /// # Errors
+    /// Those of `store`.
+    pub fn finish(mut self) -> io::Result<Manifest> {
+        self.close_pack()?;
+        self.manifest.folders.retain(|folder| !folder.is_empty());
+        // A tar may have a file twice, and its last one counts.
+        let files = &mut self.manifest.files;
+        files.reverse();
+        files.sort_by(|one, other| one.path.cmp(&other.path));
+        files.dedup_by(|one, other| one.path == other.path);
+        Ok(self.manifest)
+    }
+
+    fn add_file(&mut self, path: &Path, mut from: impl Read) -> io::Result<()> {
+        let (mut chunks, mut bytes) = (Vec::new(), Vec::with_capacity(CHUNK_BYTES));
+        while from
+            .by_ref()
+            .take(CHUNK_BYTES as u64)
+            .read_to_end(&mut bytes)?
+            > 0
+        {
+            chunks.push(self.add_chunk(&bytes)?);
+            bytes.clear();
+        }
+        let path = relative(path)?;
+        self.manifest.files.push(FileEntry { path, chunks });
+        Ok(())
+    }
+
+    fn add_chunk(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sum: [u8; 32] = Sha256::digest(bytes).into();
+        if let Some(known) = self.chunks.get(&sum) {
+            return Ok(*known);
+        }
+        let chunk = match self.earlier.0.remove(&sum) {
+            Some(stored) => Chunk {
+                pack: self.index_of(self.earlier.1[stored.pack].clone()),
+                ..stored
+            },
+            None => self.pack(sum, bytes)?,
+        };
+        self.chunks.insert(sum, self.manifest.chunks.len());
+        self.manifest.chunks.push(chunk);
+        Ok(self.manifest.chunks.len() - 1)
+    }
+
+    fn index_of(&mut self, pack: Pack) -> usize {
+        *self.packs.entry(pack.name.clone()).or_insert_with(|| {
+            self.manifest.packs.push(pack);
+            self.manifest.packs.len() - 1
+        })
+    }
+
+    fn pack(&mut self, sum: [u8; 32], bytes: &[u8]) -> io::Result<Chunk> {
+        let (pack, mut content) = self.open.take().unwrap_or_else(|| {
+            let pack = Pack {
+                name: format!("{}-{:08}", self.stem, self.manifest.packs.len()),
+                bytes: 0,
+                made_at: self.now,
+            };
+            (self.index_of(pack), Vec::new())
+        });
+        let stored = self.compressor.compress(bytes)?;
+        let chunk = Chunk {
+            sum,
+            bytes: bytes.len() as u64,
+            pack,
+            at: content.len() as u64,
+            stored_bytes: stored.len() as u64,
+        };
+        content.extend_from_slice(&stored);
+        let is_full = content.len() >= self.pack_bytes;
+        self.open = Some((pack, content));
+        if is_full {
+            self.close_pack()?;
+        }
+        Ok(chunk)
+    }
+
+    fn close_pack(&mut self) -> io::Result<()> {
+        let Some((index, bytes)) = self.open.take() else {
+            return Ok(());
+        };
+        let pack = &mut self.manifest.packs[index];
+        pack.bytes = bytes.len() as u64;
+        let name = pack.name.clone();
+        (self.store)(FullPack { name, bytes })
+    }
+}
+
+/// A path as the manifest has it; empty for the top itself.
+fn relative(path: &Path) -> io::Result<String> {
+    let name = |part| match part {
+        Component::Normal(name) => name.to_str(),
+        _ => None,
+    };
+    let parts = path.components().filter(|part| *part != Component::CurDir);
+    let names: Option<Vec<&str>> = parts.map(name).collect();
+    Ok(names.ok_or_else(|| unstorable(path))?.join("/"))
+}
+
+fn unstorable(path: &Path) -> io::Error {
+    io::Error::other(format!(
+        "{} is no plain file or folder of the data",
+        path.display()
+    ))
+}

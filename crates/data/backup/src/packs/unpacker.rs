@@ -1,0 +1,99 @@
+//! Puts a data folder together from packs, each of which is read once.
+
+use std::fs::{DirBuilder, File};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use sha2::{Digest, Sha256};
+
+use super::manifest::{CHUNK_BYTES, Manifest, damaged};
+
+/// One place in a file at which a chunk belongs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    chunk: usize,
+    file: usize,
+    at: u64,
+}
+
+/// A folder that is being filled. Nothing of it is synced. All methods block.
+#[derive(Debug)]
+pub struct Unpacker {
+    manifest: Manifest,
+    folder: PathBuf,
+    /// For each pack where its chunks go, by chunks.
+    places: Vec<Vec<Place>>,
+}
+
+impl Unpacker {
+    /// Makes the folders and empty files below `folder`, for their owner alone.
+    ///
+    /// # Errors
+    /// Those of the files.
+    pub fn begin(manifest: Manifest, folder: &Path) -> io::Result<Unpacker> {
+        let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
+        for path in &manifest.folders {
+            make(&folder.join(path))?;
+        }
+        let mut places = vec![Vec::new(); manifest.packs.len()];
+        for (file, entry) in manifest.files.iter().enumerate() {
+            let path = folder.join(&entry.path);
+            make(path.parent().unwrap_or(folder))?;
+            File::options()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(path)?;
+            let mut at = 0;
+            for &chunk in &entry.chunks {
+                places[manifest.chunks[chunk].pack].push(Place { chunk, file, at });
+                at += manifest.chunks[chunk].bytes;
+            }
+        }
+        places.iter_mut().for_each(|places| places.sort_unstable());
+        Ok(Unpacker {
+            manifest,
+            folder: folder.to_owned(),
+            places,
+        })
+    }
+
+    /// What is being unpacked.
+    #[must_use]
+    pub fn manifest(&self) -> &Manifest {
+        &self.manifest
+    }
+
+    /// Writes what one of the manifest's packs holds.
+    ///
+    /// # Errors
+    /// Those of the files; [`io::ErrorKind::InvalidData`] when a chunk is not what was stored.
+    pub fn lay_down(&self, pack: usize, content: &[u8]) -> io::Result<()> {
+        let mut decompressor = zstd::bulk::Decompressor::new()?;
+        let mut bytes = Vec::with_capacity(CHUNK_BYTES);
+        for places in self.places[pack].chunk_by(|one, next| one.chunk == next.chunk) {
+            let chunk = &self.manifest.chunks[places[0].chunk];
+            let range = usize::try_from(chunk.at)
+                .ok()
+                .zip(usize::try_from(chunk.stored_bytes).ok());
+            let stored = range.and_then(|(at, bytes)| content.get(at..at + bytes));
+            let stored = stored.ok_or_else(|| damaged("a pack is cut short"))?;
+            bytes.clear();
+            decompressor
+                .decompress_to_buffer(stored, &mut bytes)
+                .map_err(damaged)?;
+            if <[u8; 32]>::from(Sha256::digest(&bytes)) != chunk.sum {
+                return Err(damaged("a chunk has another checksum"));
+            }
+            for place in places {
+                let path = self.folder.join(&self.manifest.files[place.file].path);
+                File::options()
+                    .write(true)
+                    .open(path)?
+                    .write_all_at(&bytes, place.at)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,116 @@
+//! A copy of a running server as a stream, so that nothing of it lies on this node's disk.
+//!
+//! `pg_basebackup` then sends the log that the copy needs at the end. A slot keeps that log meanwhile.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::stat::Mode;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_postgres::config::SslMode;
+use tokio_postgres::{Client, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use super::conninfo::Upstream;
+use super::paths::MemberPaths;
+use super::{ADMIN_DATABASE, REPLICATION_ROLE};
+use crate::account::EngineAccount;
+use crate::error::EngineError;
+use crate::folder::TlsFiles;
+
+/// The most that Linux gives a pipe by default.
+const PIPE_BYTES: i32 = 1 << 20;
+
+/// The end of a pipe that a tool writes a copy into.
+#[derive(Debug)]
+pub struct BackupPipe {
+    pub(super) path: PathBuf,
+    /// Keeps the reader from seeing an end before the tool has opened the pipe, and gives it one if the tool never does.
+    _open: File,
+}
+
+impl BackupPipe {
+    /// Makes a pipe in a member's folder. Answers it with its end for reading, which gives a tar.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn open(
+        paths: &MemberPaths,
+        account: &EngineAccount,
+    ) -> Result<(BackupPipe, File), EngineError> {
+        let path = paths.root().join("backup.pipe");
+        let made = || -> io::Result<(File, File)> {
+            nix::unistd::mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR)?;
+            account.chown(&path)?;
+            let mut options = File::options();
+            // The folder belongs to the engines' account.
+            options.read(true).custom_flags(OFlag::O_NOFOLLOW.bits());
+            Ok((
+                options.clone().write(true).open(&path)?,
+                options.open(&path)?,
+            ))
+        };
+        let (open, stream) = made().map_err(EngineError::io("make a pipe for the copy"))?;
+        if let Err(error) = fcntl(&stream, FcntlArg::F_SETPIPE_SZ(PIPE_BYTES)) {
+            tracing::debug!(%error, "a copy goes through a small pipe");
+        }
+        Ok((BackupPipe { path, _open: open }, stream))
+    }
+}
+
+/// Has a server keep its log from its last checkpoint on, until the session is dropped.
+pub(super) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError> {
+    const DOING: &str = "keep the log for a copy";
+    /// Temporary, and in force at once. A user's limit of idle time must not end it.
+    const SLOT: &str = "SET idle_session_timeout = 0; SET statement_timeout = '1min';
+        SELECT pg_catalog.pg_create_physical_replication_slot('rds_snapshot_' || pg_catalog.pg_backend_pid(), true, true)";
+    let tls = client_tls(&upstream.tls).map_err(EngineError::io(DOING))?;
+    let mut config = Config::new();
+    config
+        .host(&upstream.host)
+        .port(upstream.port)
+        .user(REPLICATION_ROLE)
+        .dbname(ADMIN_DATABASE)
+        .application_name(&upstream.application_name)
+        .ssl_mode(SslMode::Require)
+        .connect_timeout(upstream.connect_timeout);
+    let hold = async {
+        let (client, connection) = config.connect(MakeRustlsConnect::new(tls)).await?;
+        tokio::spawn(async move {
+            if let Err(error) = connection.await {
+                tracing::debug!(%error, "the session that kept the log for a copy has ended");
+            }
+        });
+        client.batch_execute(SLOT).await.map(|()| client)
+    };
+    // A server that is paused takes the connection and says nothing.
+    let within = upstream.connect_timeout * 4;
+    let held = tokio::time::timeout(within, hold)
+        .await
+        .map_err(|_| EngineError::Timeout {
+            doing: DOING.to_owned(),
+            waited_ms: crate::process::millis(within),
+        });
+    held?.map_err(EngineError::sql(DOING))
+}
+
+fn client_tls(files: &TlsFiles) -> io::Result<rustls::ClientConfig> {
+    let certificates = |path| -> io::Result<Vec<CertificateDer<'static>>> {
+        let found: Result<_, _> = CertificateDer::pem_slice_iter(&fs::read(path)?).collect();
+        found.map_err(io::Error::other)
+    };
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add_parsable_certificates(certificates(&files.ca)?);
+    let key = PrivateKeyDer::from_pem_slice(&fs::read(&files.key)?).map_err(io::Error::other)?;
+    rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_root_certificates(roots)
+        .with_client_auth_cert(certificates(&files.cert)?, key)
+        .map_err(io::Error::other)
+}

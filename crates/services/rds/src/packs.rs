@@ -1,0 +1,163 @@
+//! Snapshots in packs on their way to the archive and back (`docs/design/instance-backups.md`).
+//!
+//! Invariants
+//! - A manifest is stored after all packs that it names.
+//! - Each attempt names its objects for itself alone.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+
+use quorate_archive::{Archive, ArchiveError, ObjectName};
+use quorate_backup::{FullPack, Manifest, PACK_BYTES, Packer, Unpacker};
+use quorate_base::UnixMillis;
+
+use crate::model::SnapshotObject;
+
+/// Why packs were not stored or read.
+#[derive(Debug, thiserror::Error)]
+pub enum PacksError {
+    /// The archive.
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    /// The data's files, or what was stored of them.
+    #[error("{0}")]
+    Io(#[from] io::Error),
+}
+
+impl PacksError {
+    /// Whether the object will never be read, as it is missing or damaged.
+    fn is_final(&self) -> bool {
+        match self {
+            PacksError::Archive(error) => matches!(
+                error,
+                ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. }
+            ),
+            PacksError::Io(error) => error.kind() == io::ErrorKind::InvalidData,
+        }
+    }
+}
+
+/// A packer that hands its packs on to the archive.
+pub(crate) type Packing = Packer<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
+
+/// Stores what `fill` adds, in packs whose names begin with `stem`. Chunks of the snapshot `earlier` are not stored again. The
+/// snapshot is whole once its manifest is stored too.
+pub(crate) async fn store_packs(
+    archive: &Archive,
+    stem: &str,
+    earlier: Option<&SnapshotObject>,
+    fill: impl FnOnce(&mut Packing) -> io::Result<()> + Send + 'static,
+) -> Result<Manifest, PacksError> {
+    let now = UnixMillis::now();
+    let (sender, mut full) = mpsc::channel::<FullPack>(1);
+    let hand_on = move |pack| {
+        sender
+            .blocking_send(pack)
+            .map_err(|_| io::ErrorKind::BrokenPipe.into())
+    };
+    let mut packer = Packing::new(stem.to_owned(), now, PACK_BYTES, Box::new(hand_on))?;
+    if let Some(earlier) = earlier
+        && let Some(manifest) = read_if_whole(archive, earlier).await?
+    {
+        let shared = present_packs(archive, &manifest, now).await?;
+        packer.share(manifest, |pack| shared.contains(&pack.name));
+    }
+    let packing = spawn_blocking(move || fill(&mut packer).and_then(|()| packer.finish()));
+    while let Some(pack) = full.recv().await {
+        archive
+            .store_bytes(&pack.name.parse()?, pack.bytes.into())
+            .await?;
+    }
+    Ok(packing.await.map_err(io::Error::from)??)
+}
+
+/// The names of the packs that are worth sharing, and still there.
+async fn present_packs(
+    archive: &Archive,
+    manifest: &Manifest,
+    now: UnixMillis,
+) -> Result<BTreeSet<String>, PacksError> {
+    let mut present = BTreeSet::new();
+    for pack in manifest.worth_sharing(now) {
+        match archive
+            .head(&pack.name.parse()?)
+            .await
+            .map_err(PacksError::from)
+        {
+            Ok(_) => _ = present.insert(pack.name.clone()),
+            Err(error) if error.is_final() => {
+                tracing::warn!(%error, "a pack of an earlier snapshot is lost")
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(present)
+}
+
+/// Stores the manifest of packs whose names begin with `stem`. Answers its name.
+pub(crate) async fn store_manifest(
+    archive: &Archive,
+    stem: &str,
+    manifest: &Manifest,
+) -> Result<ObjectName, PacksError> {
+    let name = format!("{stem}{}", SnapshotObject::MANIFEST_ENDING).parse()?;
+    archive
+        .store_bytes(&name, manifest.encode()?.into())
+        .await?;
+    Ok(name)
+}
+
+async fn read_manifest(archive: &Archive, object: &SnapshotObject) -> Result<Manifest, PacksError> {
+    let bytes = archive.fetch_bytes(&object.name.parse()?).await?;
+    let read = spawn_blocking(move || Manifest::decode(&bytes)).await;
+    Ok(read.map_err(io::Error::from)??)
+}
+
+/// A snapshot's manifest; none for one of format 1, and for one that is lost.
+pub(crate) async fn read_if_whole(
+    archive: &Archive,
+    object: &SnapshotObject,
+) -> Result<Option<Manifest>, PacksError> {
+    if !object.is_manifest() {
+        return Ok(None);
+    }
+    match read_manifest(archive, object).await {
+        Err(error) if error.is_final() => {
+            tracing::warn!(%error, "the manifest of a snapshot is lost");
+            Ok(None)
+        }
+        read => read.map(Some),
+    }
+}
+
+/// Lays a snapshot's files down in an empty folder. Nothing is synced.
+pub(crate) async fn unpack(
+    archive: &Archive,
+    object: &SnapshotObject,
+    folder: &Path,
+) -> Result<(), PacksError> {
+    let (manifest, folder) = (read_manifest(archive, object).await?, folder.to_owned());
+    let begun = spawn_blocking(move || Unpacker::begin(manifest, &folder)).await;
+    let unpacker = Arc::new(begun.map_err(io::Error::from)??);
+    let mut laying = None;
+    for (number, pack) in unpacker.manifest().packs().iter().enumerate() {
+        // The next one is fetched while this one is written.
+        let fetched = async { archive.fetch_bytes(&pack.name.parse()?).await }.await;
+        finish(laying.take()).await?;
+        let (unpacker, bytes) = (unpacker.clone(), fetched?);
+        laying = Some(spawn_blocking(move || unpacker.lay_down(number, &bytes)));
+    }
+    Ok(finish(laying).await?)
+}
+
+async fn finish(work: Option<tokio::task::JoinHandle<io::Result<()>>>) -> io::Result<()> {
+    match work {
+        Some(work) => work.await?,
+        None => Ok(()),
+    }
+}
