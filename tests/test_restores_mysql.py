@@ -11,7 +11,7 @@ from harness.poll import until
 from harness.restores import moment, restore, wait_restorable
 
 NAME = "source"
-EVENTS = "select event_name, status, definer from information_schema.events order by 1"
+EVENTS = "select event_name, status, definer, character_set_client, collation_connection from information_schema.events order by 1"
 
 
 @pytest.fixture(scope="module", params=["mariadb", "mysql"])
@@ -56,12 +56,19 @@ def test_statements_that_no_client_can_replay_are_restored(rds, source, restored
         for step in ("xa start 'x'", "insert into orders values (5)", "xa end 'x'", "xa prepare 'x'", "xa commit 'x'"):
             session.execute(step)
     tables, events = source.ask("show tables"), source.ask(EVENTS)
-    wait_restorable(rds, NAME)
     at = moment()
     source.ask("drop table orders")
     copy = restored(at)
     assert (copy.ask("show tables"), copy.ask(EVENTS)) == (tables, events)
     assert (copy.one("select count(*) from orders"), copy.one("select count(*) from safe")) == (5, 2)
+
+
+@pytest.mark.parametrize("engine", ["mariadb"], indirect=True)
+def test_a_table_that_a_failed_replacement_has_dropped_is_gone(source, restored):
+    source.ask("create table replaced (id int)")
+    with pytest.raises(pymysql.IntegrityError):
+        source.ask("create or replace table replaced (id int primary key) select 1 id union all select 1")
+    assert restored().ask("show tables like 'replaced'") == source.ask("show tables like 'replaced'") == []
 
 
 def test_a_statement_that_runs_past_the_moment_is_left_out(rds, source, restored):

@@ -84,6 +84,15 @@ def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, order
         outside.wait("select count(*) from acknowledged", 1)
 
 
+def test_a_standby_restarts_with_a_large_row_in_its_relay_log(region, rds, orders):
+    orders.ask("create table large (id int primary key, body longblob)")
+    orders.ask("insert into large values (1, repeat('ab', 7000000))")
+    orders.ask("update large set body = reverse(body)")
+    rds.modify(NAME, DBInstanceClass="db.t3.small")
+    assert orders.one("select left(body, 2) from large") == b"ba"
+    orders.ask("drop table large")
+
+
 def test_readers_of_the_binary_log_are_told_of_a_failover(region, rds, orders):
     orders.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
     fail_over(region, rds, orders)

@@ -35,7 +35,12 @@ pub(super) const ONE_SEQUENCE: &str = "";
 
 /// The files of the log in a data folder, oldest first.
 pub(super) fn log_files(data: &Path) -> io::Result<Vec<String>> {
-    let index = fs::read_to_string(data.join("binlog.index"))?;
+    listed(&data.join("binlog.index"))
+}
+
+/// The names of the files in the index of a binary log or a relay log.
+pub(super) fn listed(index: &Path) -> io::Result<Vec<String>> {
+    let index = fs::read_to_string(index)?;
     let names = index.lines().filter_map(|line| line.rsplit('/').next());
     Ok(names.map(str::to_owned).collect())
 }
@@ -80,6 +85,13 @@ pub(super) struct Transaction {
     pub(super) time_us: u64,
 }
 
+/// A statement that is logged as text.
+pub(super) struct Statement<'a> {
+    /// The default database of its session.
+    pub(super) database: &'a [u8],
+    pub(super) text: &'a [u8],
+}
+
 /// A file of the log. Only the events that name transactions are held in memory.
 pub(super) struct LogReader {
     file: BufReader<File>,
@@ -119,12 +131,12 @@ impl LogReader {
         self.file.seek(SeekFrom::Start(self.end)).map(drop)
     }
 
-    /// The text of the present event, where it is a statement. Its checksum may follow.
-    pub(super) fn statement(&mut self) -> io::Result<Option<&[u8]>> {
+    /// The present event, where it is a statement.
+    pub(super) fn statement(&mut self) -> io::Result<Option<Statement<'_>>> {
         if self.read.get(4) != Some(&QUERY) {
             return Ok(None);
         }
-        Ok(statement_text(self.body()?))
+        Ok(statement(self.body()?))
     }
 
     /// Where the present event begins.
@@ -204,12 +216,16 @@ impl LogReader {
     }
 }
 
-fn statement_text(mut body: Fields<'_>) -> Option<&[u8]> {
+fn statement(mut body: Fields<'_>) -> Option<Statement<'_>> {
     let _thread_and_seconds = body.bytes(8)?;
     let (database_bytes, _error) = (body.number(1)?, body.number(2)?);
     let settings_bytes = body.number(2)?;
-    body.bytes(settings_bytes + database_bytes + 1)?;
-    Some(body.0)
+    body.bytes(settings_bytes)?;
+    let database = body.bytes(database_bytes)?;
+    let (_, text) = body.0.split_first()?;
+    // Quorate's servers log with checksums, the engines' default.
+    let text = text.get(..text.len().checked_sub(4)?)?;
+    Some(Statement { database, text })
 }
 
 fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {

@@ -4,6 +4,7 @@
 //! the disabled ones, which followers get as any table, and a follower that comes to lead wakes all others.
 
 use super::admin::{identifier, literal};
+use super::event_orders::EventOrders;
 use super::flavour::Flavour;
 use super::running::RunningMysql;
 use crate::error::EngineError;
@@ -15,7 +16,7 @@ fn events(flavour: Flavour) -> &'static str {
     match flavour {
         Flavour::Mariadb => "mysql.event",
         Flavour::Mysql => {
-            "(SELECT event_schema AS db, event_name AS name, definer, sql_mode, \
+            "(SELECT event_schema AS db, event_name AS name, definer, sql_mode, character_set_client, collation_connection, \
              IF(status LIKE '%SIDE_DISABLED', 'SLAVESIDE_DISABLED', status) AS status \
              FROM information_schema.events) AS event"
         }
@@ -58,11 +59,14 @@ pub async fn note_disabled_events(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Gives the events of a server that followed another one the status that they had there.
+/// Gives the events of a server that followed another one the status that they had there. `orders` go before the list.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
-pub(super) async fn wake_events(server: &RunningMysql) -> Result<(), EngineError> {
+pub(super) async fn wake_events(
+    server: &RunningMysql,
+    orders: &EventOrders,
+) -> Result<(), EngineError> {
     const DOING: &str = "re-enable the events";
     let status = if has_list(server).await? {
         format!("IF((db, name) IN (SELECT db, name FROM {LIST}), 'DISABLE', 'ENABLE')")
@@ -70,32 +74,38 @@ pub(super) async fn wake_events(server: &RunningMysql) -> Result<(), EngineError
         String::from("'ENABLE'")
     };
     let asleep = format!(
-        "SELECT CAST(db AS CHAR), CAST(name AS CHAR), CAST(definer AS CHAR), CAST(sql_mode AS CHAR), {status} FROM {} \
+        "SELECT CAST(db AS CHAR), CAST(name AS CHAR), CAST(definer AS CHAR), CAST(sql_mode AS CHAR), \
+         CAST(character_set_client AS CHAR), CAST(collation_connection AS CHAR), {status} FROM {} \
          WHERE status = 'SLAVESIDE_DISABLED'",
         events(server.flavour())
     );
     for row in server.ask(DOING, &asleep).await? {
-        let (db, name, definer, mode, status): (String, String, String, String, String) =
-            mysql_async::from_row(row);
+        let (db, name, definer, mode, client, collation, status): (
+            String,
+            String,
+            String,
+            String,
+            String,
+            String,
+            String,
+        ) = mysql_async::from_row(row);
+        let ordered = orders.is_enabled(&db, &name);
+        let status = ordered.map_or(
+            &*status,
+            |is_enabled| if is_enabled { "ENABLE" } else { "DISABLE" },
+        );
         let (user, host) = definer.rsplit_once('@').unwrap_or((&definer, "%"));
-        // Whoever alters an event becomes its definer otherwise, and gives it the present mode.
-        let (mode, user, host) = (literal(&mode)?, literal(user)?, literal(host)?);
+        let (user, host) = (literal(user)?, literal(host)?);
         let (db, name) = (identifier(&db), identifier(&name));
+        // Whoever alters an event becomes its definer otherwise, and gives it the settings of the session.
         let wake = format!("ALTER DEFINER = {user}@{host} EVENT {db}.{name} {status}");
-        match server.flavour() {
-            Flavour::Mariadb => {
-                let wake = format!("SET STATEMENT sql_mode = {mode} FOR {wake}");
-                server.run(DOING, &wake).await?;
-            }
-            Flavour::Mysql => {
-                server
-                    .run(DOING, &format!("SET SESSION sql_mode = {mode}"))
-                    .await?;
-                let woken = server.run(DOING, &wake).await;
-                server.run(DOING, "SET SESSION sql_mode = DEFAULT").await?;
-                woken?;
-            }
+        let (mode, collation) = (literal(&mode)?, literal(&collation)?);
+        let mut settings = format!("SET sql_mode = {mode}, collation_connection = {collation}");
+        // Any other statement must be read as the UTF-8 that it is.
+        if wake.is_ascii() {
+            settings += &format!(", character_set_client = {}", literal(&client)?);
         }
+        server.ask_apart(DOING, &[&settings, &wake]).await?;
     }
     Ok(())
 }

@@ -32,6 +32,12 @@ impl GtidSet {
         self.add(server, (number, number));
     }
 
+    /// The highest number of a server's transactions; 0 where it has none.
+    pub(super) fn last_of(&self, server: &str) -> u64 {
+        let last = self.0.get(server).and_then(|ranges| ranges.last());
+        last.map_or(0, |(_, last)| *last)
+    }
+
     /// Whether it has every transaction of `other`.
     pub(super) fn covers(&self, other: &GtidSet) -> bool {
         other.0.iter().all(|(server, ranges)| {

@@ -14,6 +14,7 @@ mod check;
 mod collations;
 mod config;
 mod copy;
+mod event_orders;
 mod events;
 mod external;
 mod flavour;
@@ -43,6 +44,7 @@ mod tools;
 mod undo;
 mod unrepeatable;
 mod upgrade;
+mod words;
 mod writes;
 
 pub use crate::folder::{TlsFiles, TlsPem};

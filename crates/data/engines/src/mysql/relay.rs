@@ -6,11 +6,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use quorate_base::UnixMillis;
 
 use super::binlog::{Event, LogReader, MAGIC, ONE_SEQUENCE, Transaction, previous};
+use super::event_orders::EventOrders;
 use super::gtid_set::GtidSet;
 
 /// What was archived of one copy's log. A promotion goes on in another copy's, which is the next leg.
@@ -20,6 +22,8 @@ pub struct BinlogLeg {
     pub files: Vec<BinlogFile>,
     /// Whether it was archived after the moment of the restore. The log between the leg before and this one is then not at hand.
     pub is_later: bool,
+    /// When its end was archived, where that is known.
+    pub archived_at: Option<UnixMillis>,
 }
 
 /// One file of an archived log.
@@ -37,11 +41,15 @@ pub(super) struct Relay {
     folder: PathBuf,
     /// What the files' names begin with.
     stem: &'static str,
-    to: Option<UnixMillis>,
+    /// The times of transactions that came after the moment, in the present leg.
+    late_us: Range<u64>,
     /// The names of the files, in order.
     pub(super) files: Vec<String>,
     /// The transactions that the copy has once they are applied.
     pub(super) reached: GtidSet,
+    /// How many of them end with a rollback, after changes that none undoes. MariaDB's applier does not always count these.
+    pub(super) rollbacks: u64,
+    pub(super) events: EventOrders,
 }
 
 /// Why a file was left.
@@ -64,14 +72,17 @@ impl Relay {
         let mut relay = Relay {
             folder: folder.to_owned(),
             stem,
-            to,
+            late_us: 0..0,
             files: Vec::new(),
             reached: has,
+            rollbacks: 0,
+            events: EventOrders::default(),
         };
         let previous_of =
             |file: Option<&BinlogFile>| file.map(|file| previous(&file.path)).transpose();
         for (at, leg) in legs.iter().enumerate() {
             // A leader that died may have logged what its successor never got, or what it undid itself at its next start.
+            relay.late_us = late_us(to, leg.archived_at);
             let of_leg = previous_of(leg.files.first().filter(|_| leg.is_later))?;
             if of_leg.is_some_and(|before| !relay.reached.covers(&before)) {
                 break;
@@ -122,7 +133,7 @@ impl Relay {
                         break Left::ForNextFile;
                     } else if is_wanted
                         && log.position() >= file.early_bytes
-                        && self.is_late(&begun)
+                        && self.late_us.contains(&begun.time_us)
                     {
                         break Left::AtMoment;
                     } else if is_wanted {
@@ -131,7 +142,13 @@ impl Relay {
                         log.copy_event(&mut out)?;
                     }
                 }
-                Some(Event::Change) if is_wanted => log.copy_event(&mut out)?,
+                Some(Event::Change) if is_wanted => {
+                    if let Some(statement) = log.statement()? {
+                        self.rollbacks += u64::from(statement.text == b"ROLLBACK");
+                        self.events.note(&statement);
+                    }
+                    log.copy_event(&mut out)?;
+                }
                 Some(Event::Change | Event::Note) => {}
             }
         };
@@ -144,12 +161,6 @@ impl Relay {
         Ok(left)
     }
 
-    /// MariaDB's whole seconds make a moment within a second include all of that second, and one at its start none of it.
-    fn is_late(&self, begun: &Transaction) -> bool {
-        self.to
-            .is_some_and(|to| begun.time_us >= to.0.saturating_mul(1_000))
-    }
-
     fn count(&mut self, begun: &Transaction) {
         // MariaDB's position stands for all below it.
         let first = if begun.server == ONE_SEQUENCE {
@@ -159,6 +170,14 @@ impl Relay {
         };
         self.reached.add(&begun.server, (first, begun.number));
     }
+}
+
+/// MariaDB's whole seconds make a moment within a second include all of that second, and one at its start none of it. A time long
+/// after the log was archived is one that a session has set, and says nothing.
+fn late_us(to: Option<UnixMillis>, archived_at: Option<UnixMillis>) -> Range<u64> {
+    const ARCHIVING_MAX_MS: u64 = 60_000;
+    let us = |ms: Option<u64>| ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000));
+    us(to.map(|to| to.0))..us(archived_at.map(|at| at.0.saturating_add(ARCHIVING_MAX_MS)))
 }
 
 #[cfg(test)]

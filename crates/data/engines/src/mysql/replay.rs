@@ -94,7 +94,7 @@ impl MysqlServer {
             self.list_relay_logs(&relay)?;
             apply(&running, &relay).await?;
             // The applier holds every event that it creates or alters as one that must not run.
-            wake_events(&running).await?;
+            wake_events(&running, &relay.events).await?;
         }
         running.process().stop(STOP_MAX).await?;
         let data = self.paths().data();
@@ -129,7 +129,7 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
     ] {
         server.run(DOING, sql).await?;
     }
-    while !has_applied(server, &channel, &relay.reached).await? {
+    while !has_applied(server, &channel, relay).await? {
         tokio::time::sleep(LOOK_EVERY).await;
     }
     for sql in channel.end {
@@ -141,32 +141,32 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
 async fn has_applied(
     server: &RunningMysql,
     channel: &Channel,
-    wanted: &GtidSet,
+    relay: &Relay,
 ) -> Result<bool, EngineError> {
     let status = server.ask_within(START_MAX, DOING, channel.status).await?;
     let get = |column| text(&status, column).unwrap_or_default();
-    if transactions_of(server).await?.covers(wanted) {
-        return Ok(true);
+    if get(channel.running) != "Yes" {
+        let why = format!("error {}: {}", get("Last_SQL_Errno"), get("Last_SQL_Error"));
+        return Err(EngineError::Replay { why });
     }
-    let why = if get(channel.running) != "Yes" {
-        format!("error {}: {}", get("Last_SQL_Errno"), get("Last_SQL_Error"))
-    } else if get(channel.state).contains("has read all relay log") && is_idle(server).await? {
-        // Read again: the last transaction may have ended between the two questions.
-        if transactions_of(server).await?.covers(wanted) {
-            return Ok(true);
+    let has_read_all = get(channel.state).contains("has read all relay log");
+    let mut has = transactions_of(server).await?;
+    match server.flavour() {
+        // Its workers may still be busy when all is read.
+        Flavour::Mysql => Ok(has.covers(&relay.reached)),
+        Flavour::Mariadb if !has_read_all => Ok(false),
+        Flavour::Mariadb => {
+            has.add(
+                ONE_SEQUENCE,
+                (1, has.last_of(ONE_SEQUENCE) + relay.rollbacks),
+            );
+            let why =
+                String::from("the server has read all of it, and lacks some of its transactions");
+            has.covers(&relay.reached)
+                .then_some(true)
+                .ok_or(EngineError::Replay { why })
         }
-        String::from("the log ends within a transaction")
-    } else {
-        return Ok(false);
-    };
-    Err(EngineError::Replay { why })
-}
-
-/// Whether no worker of the applier is busy.
-async fn is_idle(server: &RunningMysql) -> Result<bool, EngineError> {
-    let busy = "SELECT 1 FROM information_schema.processlist WHERE user = 'system user' \
-                AND COALESCE(state, '') NOT LIKE '%has read all relay log%' AND COALESCE(state, '') NOT LIKE 'Waiting for an event%'";
-    Ok(server.ask(DOING, busy).await?.is_empty())
+    }
 }
 
 /// The transactions that a server has logged.

@@ -13,6 +13,7 @@ use super::additions::Additions;
 use super::admin::{AdminConnection, literal};
 use super::catalogue::{self, TIME_ZONE};
 use super::config::{EVENT_SCHEDULER, MysqlConfig, MysqlRole};
+use super::event_orders::EventOrders;
 use super::events::wake_events;
 use super::external::Applying;
 use super::flavour::Flavour;
@@ -307,7 +308,7 @@ impl RunningMysql {
         if let MysqlRole::Writer { replicates, .. } = &mut held.role {
             *replicates = false;
         }
-        wake_events(self).await?;
+        wake_events(self, &EventOrders::default()).await?;
         if let Some(known) = catalogue::find(self.flavour(), EVENT_SCHEDULER) {
             self.set(known, held.parameters.get(EVENT_SCHEDULER))
                 .await?;

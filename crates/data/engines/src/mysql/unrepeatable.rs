@@ -11,6 +11,7 @@ use std::path::Path;
 use super::binlog::{Event, LogReader, log_files};
 use super::flavour::Flavour;
 use super::running::RunningMysql;
+use super::words::Words;
 use crate::error::EngineError;
 use crate::process::blocking;
 
@@ -102,7 +103,12 @@ pub(super) fn finds_one(log: &mut LogReader, end: u64, known: u64) -> io::Result
         match event {
             _ if log.position() >= end => break,
             Event::Begin(begun) => is_new = begun.number > known,
-            Event::Change if is_new && log.statement()?.is_some_and(is_unrepeatable) => {
+            Event::Change
+                if is_new
+                    && log
+                        .statement()?
+                        .is_some_and(|found| is_unrepeatable(found.text)) =>
+            {
                 return Ok(true);
             }
             _ => {}
@@ -112,10 +118,7 @@ pub(super) fn finds_one(log: &mut LogReader, end: u64, known: u64) -> io::Result
 }
 
 fn is_unrepeatable(statement: &[u8]) -> bool {
-    // A dump's comment begins with a version.
-    let mut words = Words(statement)
-        .skip_while(|word| word.parse::<u32>().is_ok())
-        .peekable();
+    let mut words = Words::of(statement).peekable();
     if words.next_if_eq("set").is_some() {
         words.find(|word| word == "for");
     }
@@ -141,54 +144,6 @@ fn is_unrepeatable(statement: &[u8]) -> bool {
         }
     }
     false
-}
-
-/// A statement's words in lower case and its other signs, without comments. What is in quotes is one empty word.
-struct Words<'a>(&'a [u8]);
-
-impl Words<'_> {
-    fn pass(&mut self, end: &[u8]) {
-        let found = memchr::memmem::find(self.0, end);
-        self.0 = &self.0[found.map_or(self.0.len(), |at| at + end.len())..];
-    }
-
-    fn pass_quoted(&mut self, quote: u8) {
-        while let Some(byte) = self.0.split_off_first() {
-            if *byte == quote {
-                return;
-            } else if *byte == b'\\' && quote != b'`' {
-                self.0.split_off_first();
-            }
-        }
-    }
-}
-
-impl Iterator for Words<'_> {
-    type Item = String;
-
-    fn next(&mut self) -> Option<String> {
-        let is_of_word =
-            |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
-        loop {
-            let length = self.0.iter().take_while(is_of_word).count();
-            if length > 0 {
-                let word = self.0.split_off(..length)?;
-                return Some(String::from_utf8_lossy(word).to_ascii_lowercase());
-            }
-            match (*self.0.split_off_first()?, self.0) {
-                // The server runs what is in these, as dumps have them.
-                (b'/', [b'*', b'!', ..] | [b'*', b'M', b'!', ..]) => self.pass(b"!"),
-                (b'/', [b'*', ..]) => self.pass(b"*/"),
-                (b'#', _) | (b'-', [b'-', b' ' | b'\t' | b'\r' | b'\n', ..]) => self.pass(b"\n"),
-                (quote @ (b'\'' | b'"' | b'`'), _) => {
-                    self.pass_quoted(quote);
-                    return Some(String::new());
-                }
-                (sign, _) if sign.is_ascii_whitespace() => {}
-                (sign, _) => return Some(char::from(sign).to_string()),
-            }
-        }
-    }
 }
 
 #[cfg(test)]

@@ -88,6 +88,7 @@ impl Laid {
             self.legs.push(BinlogLeg {
                 files: Vec::new(),
                 is_later: self.goes_beyond,
+                archived_at: None,
             });
         }
         let folder = match layout {
@@ -108,6 +109,7 @@ impl Laid {
 
     fn note_files(&mut self, folder: &Path, header: &PieceHeader) {
         let leg = self.legs.last_mut().expect("each piece is in a leg");
+        leg.archived_at = header.marked_at;
         for slice in &header.slices {
             let path = folder.join(&slice.file);
             self.end = Some((path.clone(), slice.at + slice.bytes));

@@ -1,18 +1,20 @@
 //! MariaDB's words: one domain, in which all servers number transactions alike.
 
+use std::io;
+use std::path::Path;
+
 use mysql_async::Row;
 
 use super::follower::{APPLYING, FollowState, Source, Trouble, text};
 use crate::error::EngineError;
 use crate::mysql::admin::literal;
+use crate::mysql::binlog::{LogReader, ONE_SEQUENCE, listed};
+use crate::mysql::gtid_set::GtidSet;
 use crate::mysql::running::RunningMysql;
+use crate::process::blocking;
 
 /// What a follower says of itself that has nothing left to apply.
 const ALL_READ: &str = "has read all relay log";
-/// Where a log's first event is.
-const FIRST_EVENT: u64 = 4;
-/// How many events of a log are looked at at once.
-const PAGE_EVENTS: usize = 10_000;
 
 /// Has the server follow `source`, from where its own files end. It may have followed another one before.
 pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
@@ -30,7 +32,7 @@ pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(),
     );
     server.run(doing, &answers).await?;
     let tls = server.paths().client_tls();
-    let file = |path: &std::path::Path| literal(&path.to_string_lossy());
+    let file = |path: &Path| literal(&path.to_string_lossy());
     let sql = format!(
         "CHANGE MASTER TO MASTER_HOST = {}, MASTER_PORT = {}, MASTER_USER = {}, MASTER_SSL = 1, \
          MASTER_SSL_CA = {}, MASTER_SSL_CERT = {}, MASTER_SSL_KEY = {}, MASTER_SSL_VERIFY_SERVER_CERT = 1, \
@@ -87,34 +89,27 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
 /// Where the first transaction is that a follower has received and not applied.
 async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>, EngineError> {
     let Positions { logged, noted } = positions(server).await?;
-    let applied = logged.max(noted).unwrap_or_default();
-    let index = server.paths().data().join("relay.index");
-    let files = match std::fs::read_to_string(&index) {
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(EngineError::io("read the relay log"))?,
+    let mut applied = GtidSet::default();
+    applied.add(ONE_SEQUENCE, (1, logged.max(noted).unwrap_or_default()));
+    let data = server.paths().data();
+    let found = blocking(move || first_in_relay_log(&data, &applied)).await;
+    found.map_err(EngineError::io("read the relay log"))
+}
+
+/// Reads the files themselves: the server lists no event that is larger than a client's packet.
+fn first_in_relay_log(data: &Path, applied: &GtidSet) -> io::Result<Option<(String, u64)>> {
+    let files = match listed(&data.join("relay.index")) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        files => files?,
     };
-    for file in files.lines().filter_map(|line| line.rsplit('/').next()) {
-        let mut from = FIRST_EVENT;
-        loop {
-            let page = format!(
-                "SHOW RELAYLOG EVENTS IN {} FROM {from} LIMIT {PAGE_EVENTS}",
-                literal(file)?
-            );
-            let events = server.ask(APPLYING, &page).await?;
-            let column = |row, name| text(std::slice::from_ref(row), name).unwrap_or_default();
-            let found = events.iter().find(|row| {
-                column(row, "Event_type") == "Gtid"
-                    && begun(&column(row, "Info")).is_some_and(|sequence| sequence > applied)
-            });
-            let position = |row| column(row, "Pos").parse::<u64>().ok();
-            if let Some(position) = found.and_then(position) {
-                return Ok(Some((file.to_owned(), position)));
-            }
-            // The last one is looked at again as the first of the next page.
-            match events.last().and_then(position) {
-                Some(last) if last > from && events.len() == PAGE_EVENTS => from = last,
-                _ => break,
-            }
+    for file in files {
+        let mut log = match LogReader::open(&data.join(&file)) {
+            // A crash came before anything was in it.
+            Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => continue,
+            log => log?,
+        };
+        if log.seek_beyond(applied)? {
+            return Ok(Some((file, log.position())));
         }
     }
     Ok(None)
@@ -197,27 +192,4 @@ async fn applied(server: &RunningMysql) -> Result<String, EngineError> {
 /// How many transactions a position stands for: all servers log in one domain, one after the other.
 pub(in crate::mysql) fn sequence(position: &str) -> Option<u64> {
     position.rsplit('-').next()?.parse().ok()
-}
-
-/// As `sequence`, of what a log tells of a transaction's beginning: `BEGIN GTID 0-1-7 cid=3`.
-fn begun(info: &str) -> Option<u64> {
-    let (_, rest) = info.split_once("GTID ")?;
-    sequence(rest.split(' ').next()?)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_transaction_is_told_by_its_gtid() {
-        for (info, at) in [
-            ("BEGIN GTID 0-1-7", Some(7)),
-            ("GTID 0-4294967295-12", Some(12)),
-            ("BEGIN GTID 0-1-9 cid=3", Some(9)),
-            ("COMMIT /* xid=60 */", None),
-        ] {
-            assert_eq!(begun(info), at, "{info}");
-        }
-    }
 }

@@ -28,6 +28,7 @@ fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Ve
     let leg = |files: &&[BinlogFile]| BinlogLeg {
         files: files.to_vec(),
         is_later: false,
+        archived_at: Some(UnixMillis(30_000)),
     };
     let legs: Vec<BinlogLeg> = legs.iter().map(leg).collect();
     let mut set = GtidSet::default();
@@ -88,10 +89,10 @@ fn what_only_a_dead_leader_had_is_left_out() {
 #[test]
 fn a_time_that_a_session_has_set_ends_no_restore_to_a_later_moment() {
     let folder = tempfile::tempdir().unwrap();
-    let mut early = file(folder.path(), "1", 0, &[10, 9_999, 11]);
+    let mut early = file(folder.path(), "1", 0, &[10, 29, 11]);
     early.early_bytes = fs::metadata(&early.path).unwrap().len();
-    let files = [early, file(folder.path(), "2", 3, &[20, 30])];
-    assert_eq!(chosen(&[&files], 0, Some(25_000)).unwrap().len(), 4);
+    let files = [early, file(folder.path(), "2", 3, &[9_999, 20, 30])];
+    assert_eq!(chosen(&[&files], 0, Some(25_000)).unwrap().len(), 5);
 }
 
 #[test]
