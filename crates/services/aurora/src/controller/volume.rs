@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
 use quorate_control::{Plan, Stored, Txn};
-use quorate_rds::catalogue::Program;
+use quorate_rds::catalogue::{Program, version_notice};
 use quorate_rds::clusters::model::{Cluster, Group, SegmentPlace, Volume};
-use quorate_rds::model::Desired;
+use quorate_rds::model::{Desired, EventCategory};
 use quorate_volume::protocol::{GroupIndex, MembershipEpoch, VolumeEpoch};
 
 use crate::controller::World;
+use crate::controller::cluster::{Told, tell};
 use crate::decide::repair::{RepairDecision, RepairFacts, apply_repair, decide_repair};
 use crate::decide::segments::{SegmentNode, decide_group};
 
@@ -31,10 +32,18 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
         wanted_groups: 1,
         origin: None,
     };
+    let txn = Txn::new()
+        .insert(&cluster.resource_id, &volume)
+        .require(stored);
+    let notice = version_notice(
+        &cluster.settings.engine_version,
+        cluster.settings.version_told(),
+    );
+    let told = notice
+        .as_deref()
+        .map(|notice| Told::cluster(notice, EventCategory::Notification));
     Some(Plan {
-        txn: Txn::new()
-            .insert(&cluster.resource_id, &volume)
-            .require(stored),
+        txn: tell(world, &stored.id, txn, told.as_slice()),
         what: format!("cluster {}: volume placed", stored.id),
     })
 }

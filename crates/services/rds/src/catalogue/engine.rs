@@ -95,8 +95,11 @@ impl ApiEngine {
     /// What one of its versions is called.
     #[must_use]
     pub fn describe_version(self, engine_version: &str) -> String {
-        let stands_in = engine_version.contains(MARIADB_MARK);
-        let by = if stands_in { " (MariaDB)" } else { "" };
+        let by = if is_stand_in(engine_version) {
+            " (MariaDB)"
+        } else {
+            ""
+        };
         format!("{}{by} {engine_version}", self.described())
     }
 
@@ -253,6 +256,12 @@ impl Program {
             Program::Mysql => PasswordVerifier::mysql(password),
         }
     }
+}
+
+/// Whether MariaDB runs this version of `mysql` or `aurora-mysql`.
+#[must_use]
+pub fn is_stand_in(engine_version: &str) -> bool {
+    engine_version.contains(MARIADB_MARK)
 }
 
 /// The version of the program that an engine's version means: `10.11.19`, `15.18`.

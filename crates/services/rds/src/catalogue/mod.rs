@@ -12,6 +12,7 @@ mod enum_words;
 mod formula;
 mod libraries;
 mod mysql;
+mod notices;
 mod owned_parameters;
 mod versions;
 
@@ -24,13 +25,14 @@ pub use effective::{
     lends_administrators_rights,
 };
 pub use engine::{
-    AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program, family_of, is_downgrade, major_of,
-    matches_version, program_version, version_asked, with_program_version,
+    AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program, family_of, is_downgrade, is_stand_in,
+    major_of, matches_version, program_version, version_asked, with_program_version,
 };
 pub use enum_words::enum_words;
 pub use formula::{FormulaError, evaluate, is_formula};
 pub use libraries::{PRELOAD_LIBRARIES, PreloadLibrary};
 pub use mysql::mysql_parameters;
+pub use notices::version_notice;
 pub use owned_parameters::is_owned;
 pub use versions::{
     is_major_upgrade, is_minor_upgrade, is_of_other_format, series_of, version_for, version_key,

@@ -3,6 +3,7 @@
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::{Endpoint, Plan, Stored, Txn};
 
+use crate::catalogue::version_notice;
 use crate::clusters::model::{MemberName, SnapshotStatus};
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::{member_endpoint_id, protocol_of};
@@ -97,11 +98,15 @@ fn plan_primary(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let mut record = instance.clone();
     record.topology.primary = Some(node.clone());
     record.topology.place(&node, world.now);
+    let notice = version_notice(&settings.engine_version, settings.version_told());
+    let told = notice
+        .as_deref()
+        .map(|notice| (notice, EventCategory::Notification));
     Some(change(
         world,
         stored,
         &record,
-        &[],
+        told.as_slice(),
         &format!("primary placed on {node}"),
     ))
 }

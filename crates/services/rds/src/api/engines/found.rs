@@ -9,8 +9,8 @@ use quorate_control::Stored;
 use crate::api::context::Context;
 use crate::api::error::RdsError;
 use crate::catalogue::{
-    ApiEngine, Program, family_of, matches_version, program_version, series_of, version_for,
-    version_key,
+    ApiEngine, Program, family_of, major_of, matches_version, program_version, series_of,
+    version_for, version_key,
 };
 use crate::model::Host;
 
@@ -143,6 +143,13 @@ impl Engines {
             (engine == ApiEngine::AuroraMysql).then(|| suits(*program, version, zones.len()))
         });
         best.map(|(_, (version, _))| version.as_str())
+    }
+
+    /// The versions of MySQL itself in the series of `version`, newest first.
+    pub(crate) fn mysql_of_series<'a>(&'a self, version: &'a str) -> impl Iterator<Item = &'a str> {
+        self.versions(ApiEngine::Mysql).filter(move |own| {
+            Program::of_version(own) == Program::Mysql && major_of(own) == major_of(version)
+        })
     }
 
     /// Checks that the version can run where it is wanted. A region whose zones have not all reported yet

@@ -13,7 +13,7 @@ use crate::api::instance::storage::{Storage, StorageType, check_threshold};
 use crate::api::instance::{check, offered, shape, tokens, window};
 use crate::api::parameter_group::{self, FoundGroup};
 use crate::api::{identifier, option_group, ports, recorded, subnet_group};
-use crate::catalogue::{Program, family_of, version_asked};
+use crate::catalogue::{ApiEngine, Program, family_of, is_stand_in, version_asked};
 use crate::clusters::api::multi_az;
 use crate::clusters::api::parameter_group::{for_version, named};
 use crate::clusters::model::{ClusterParameterGroup, MemberName};
@@ -217,7 +217,7 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
     let name = engine.name();
     let class = check::class(params.required("DBInstanceClass")?)?;
     let engines = Engines::read(context).await?;
-    let engine_version = engines.resolve(context, engine, params.text("EngineVersion"))?;
+    let (engine_version, version_asked) = version(context, &engines, engine).await?;
     let program = Program::of_version(&engine_version);
     offered::check(context, name, &engine_version)?;
     let master = master(params, program, context.secret_kind())?;
@@ -242,7 +242,7 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
         |name: &str, default: bool| params.boolean(name).map(|value| value.unwrap_or(default));
     let settings = Settings {
         engine: name.to_owned(),
-        version_asked: version_asked(&engine_version, params.text("EngineVersion")),
+        version_asked,
         engine_version,
         class: class.name,
         allocated_storage_gib: storage.size_gib,
@@ -272,6 +272,34 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
         recorded: recorded::asked(context, name, &Recorded::default())?,
     };
     Ok((settings, master.secret))
+}
+
+/// The version that a new instance runs, and the one that users are told in its place.
+///
+/// AWS's patch level of MySQL is often newer than the hosts'. An older MySQL is closer to it than MariaDB is, so MariaDB stands in
+/// only where no MySQL of the series can serve the request.
+async fn version(
+    context: &Context<'_>,
+    engines: &Engines,
+    engine: ApiEngine,
+) -> Result<(String, Option<String>), RdsError> {
+    let asked = context.params.text("EngineVersion");
+    let resolved = engines.resolve(context, engine, asked)?;
+    let told = version_asked(&resolved, asked);
+    if is_stand_in(&resolved) && told.is_some() {
+        for own in engines.mysql_of_series(&resolved) {
+            // What MySQL would be refused for is either no obstacle to MariaDB, or is reported for it later.
+            let serves = place(context, engines, own).await.is_ok()
+                && tokens::asked(context, own).await.is_ok()
+                && option_group::asked(context, engine.name(), own, None)
+                    .await
+                    .is_ok();
+            if serves {
+                return Ok((own.to_owned(), told));
+            }
+        }
+    }
+    Ok((resolved, told))
 }
 
 /// Where a new instance may stand.

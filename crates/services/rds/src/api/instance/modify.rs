@@ -199,6 +199,13 @@ async fn take_version(
         return Ok(None);
     }
     let engines = Engines::read(context).await?;
+    // An older MySQL may run in place of the version that users are told. Tools send that version again with each change.
+    let is_told = settings.version_asked.as_ref() == Some(version);
+    if is_told && !engines.mysql_of_series(current).any(|own| own == version) {
+        asked.version_asked.clone_from(&settings.version_asked);
+        asked.engine_version = Some(current.clone());
+        return Ok(None);
+    }
     let from = (current.as_str(), settings.version_told());
     let allow_major = asked.allow_major;
     let target = upgrade::target(&engines, &settings.engine, from, version, allow_major)?;
