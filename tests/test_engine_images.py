@@ -3,11 +3,13 @@
 import io
 import os
 import re
+import shutil
 import subprocess
 import tarfile
+from pathlib import Path
 
 import pytest
-from harness import images, roots
+from harness import disks, images, roots
 from harness.aws import error_of
 from harness.database import Database
 from harness.poll import until
@@ -82,6 +84,50 @@ def test_an_image_comes_from_a_file_and_its_later_layers_win(region, layers, ver
     root = region.data / "engines/images" / row["image"].removeprefix("sha256:")[:16]
     assert str(root) == row["place"] and (root / "etc/later").read_text() == "1"
     assert not (root / "usr/share/zoneinfo/UTC").exists()
+    region.run("engine", "remove", f"postgres:{version}")
+
+
+def files_of(root):
+    return {path.relative_to(root): path.read_bytes() for path in root.rglob("*") if is_plain(path)}
+
+
+def is_plain(path):
+    return path.is_file() and not path.is_symlink()
+
+
+@pytest.mark.skipif(not disks.has_loop_devices(), reason="a disk that loses power needs root and a loop device")
+def test_an_added_image_survives_a_power_cut(make_region, layers, tmp_path):
+    region = make_region()
+    region.data.mkdir()
+    disk = disks.Disk(tmp_path / "disk", region.data, 1 << 30)
+    try:
+        region.run("engine", "add", "--archive", images.Image(layers).save(tmp_path / "postgres.tar"))
+        (row,) = added(region)
+        before = files_of(Path(row["place"]))
+        disk.fail()
+        disk.unmount()
+        disk.mount()
+        after = files_of(Path(row["place"]))
+        assert len(before) > 100 and [path for path in before if after.get(path) != before[path]] == []
+        assert added(region) == [row]
+    finally:
+        disk.unmount()
+
+
+def test_adding_an_image_again_repairs_its_root(region, layers, version, tmp_path):
+    file = images.Image(layers).save(tmp_path / "postgres.tar")
+    region.run("engine", "add", "--archive", file)
+    (row,) = added(region)
+    root = Path(row["place"])
+    whole, programs = files_of(root), root / HOME[1:] / "bin"
+    intact = (programs / "pg_ctl").stat().st_ino
+    (programs / "postgres").write_bytes(b"")
+    (programs / "initdb").write_bytes(bytes((programs / "initdb").stat().st_size))
+    shutil.rmtree(root / "usr/share/postgresql")
+    region.run("engine", "add", "--archive", file)
+    after = files_of(root)
+    assert [path for path in whole if after.get(path) != whole[path]] == []
+    assert (programs / "pg_ctl").stat().st_ino == intact
     region.run("engine", "remove", f"postgres:{version}")
 
 

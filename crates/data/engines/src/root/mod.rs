@@ -18,6 +18,7 @@ mod engine_root;
 mod enter;
 mod place;
 mod processor;
+mod repair;
 mod skeleton;
 mod store;
 

@@ -7,7 +7,7 @@
 //!   FOLDER/lock
 //! ```
 //!
-//! Nodes read the folder and never write it. An entry is there only when its root is whole.
+//! Nodes read the folder and never write it. An entry is there only when its root is whole and synced.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::repair::repair;
 use crate::account::make_open_dir;
 use crate::durable;
 use crate::error::EngineError;
@@ -101,6 +102,11 @@ impl EngineStore {
         let path = self.entry(&engine.engine, &engine.version);
         let failed = || EngineError::io(format!("write {}", path.display()));
         self.make().map_err(failed())?;
+        // A folder of somebody else's may have been made a moment ago, and so may the folders above this one.
+        for folder in [&engine.root, &self.folder] {
+            durable::sync_below(folder)
+                .map_err(EngineError::io(format!("sync {}", folder.display())))?;
+        }
         let entry = Entry {
             format: FORMAT,
             added: engine.clone(),
@@ -181,16 +187,18 @@ impl GrowingRoot {
     }
 
     /// Keeps the root that has grown in `root`, under a name that tells its content; returns its folder. Where one of that
-    /// name is kept already, servers may run in it, and it stays.
+    /// name is kept already, servers may run in it: it stays, and only its damaged files are replaced.
     ///
     /// # Errors
     /// [`EngineError::Io`].
     pub fn keep(self, root: &Path, name: &str) -> Result<PathBuf, EngineError> {
         let kept = self.images.join(name);
-        if kept.is_dir() {
-            return Ok(kept);
-        }
         let keep = || {
+            durable::sync_below(root)?;
+            if kept.is_dir() {
+                repair(root, &kept)?;
+                return durable::sync_below(&kept);
+            }
             make_open_dir(&self.images)?;
             fs::rename(root, &kept)?;
             durable::sync_parent(&kept)
