@@ -1,6 +1,7 @@
 """Engines from container images: from a file and from a registry, and what is refused."""
 
 import io
+import itertools
 import os
 import re
 import shutil
@@ -165,6 +166,27 @@ def test_a_bad_image_is_refused_and_nothing_of_it_stays(region, layers, tmp_path
     engines = region.data / "engines"
     left = [path for path in [*engines.glob("growing"), *engines.glob("images/*")]]
     assert left == []
+
+
+@pytest.mark.parametrize("has_ranges", [True, False], ids=["with ranges", "without ranges"])
+def test_a_download_that_is_cut_goes_on(region, layers, version, has_ranges):
+    image = images.Image(layers)
+    # More cuts than there are tries in a row, where each try gets further.
+    cuts = [100_000] * 6 if has_ranges else [200_000, 100_000]
+    with images.Registry({"db/postgres:17": image}, cuts, has_ranges) as registry:
+        said = region.run("engine", "add", f"{registry.address}/db/postgres:17")
+    assert f"added postgres:{version}" in said.stdout
+    repeated = registry.layer_bytes_sent - sum(len(image.blobs[digest]) for digest in image.layers)
+    assert repeated == (0 if has_ranges else sum(cuts))
+    region.run("engine", "remove", f"postgres:{version}")
+
+
+def test_a_download_that_gets_no_further_ends(region):
+    image = images.Image([layer(etc__motd=b"")])
+    with images.Registry({"db/postgres:17": image}, itertools.repeat(0)) as registry:
+        refused = region.run("engine", "add", f"{registry.address}/db/postgres:17", check=False)
+    assert refused.returncode != 0 and "cannot be fetched: " in refused.stderr
+    assert sum(path.endswith(image.layers[0]) for path in registry.asked) == 5
 
 
 def test_a_registry_without_the_image_is_named(region):

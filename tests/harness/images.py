@@ -100,8 +100,12 @@ class Image:
 class Registry:
     """Serves images by their names, as in `library/postgres:17`."""
 
-    def __init__(self, images):
+    def __init__(self, images, layer_bytes_max=None, has_ranges=True):
+        """`layer_bytes_max` gives, for each answer with a layer in turn, the bytes after which its connection is cut."""
         self.images = images
+        self.layer_bytes_max = iter(layer_bytes_max or ())
+        self.has_ranges = has_ranges
+        self.layer_bytes_sent = 0
         self.asked = []
         registry = self
 
@@ -142,9 +146,19 @@ class Registry:
             body = json.dumps({"errors": [{"code": "MANIFEST_UNKNOWN", "message": "manifest unknown"}]}).encode()
             request.send_response(404)
             kind = "application/json"
+        elif self.has_ranges and (asked := re.fullmatch(r"bytes=(\d+)-", request.headers.get("Range", ""))):
+            first = int(asked.group(1))
+            request.send_response(206)
+            request.send_header("Content-Range", f"bytes {first}-{len(body) - 1}/{len(body)}")
+            body = body[first:]
         else:
             request.send_response(200)
         request.send_header("Content-Type", kind)
         request.send_header("Content-Length", str(len(body)))
         request.end_headers()
+        if any(request.path.endswith(layer) for image in self.images.values() for layer in image.layers):
+            sent = body[: next(self.layer_bytes_max, None)]
+            request.close_connection = len(sent) < len(body)
+            self.layer_bytes_sent += len(sent)
+            body = sent
         request.wfile.write(body)

@@ -1,16 +1,17 @@
 //! Fetches images from registries.
 
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use oci_client::client::{ClientConfig, ClientProtocol};
+use oci_client::client::{BlobResponse, ClientConfig, ClientProtocol};
 use oci_client::errors::OciDistributionError;
 use oci_client::manifest::OciDescriptor;
 use oci_client::secrets::RegistryAuth;
 use oci_client::{Client, Reference};
 use tokio::fs::File;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
 use crate::checked::hex_of;
 use crate::error::ImageError;
@@ -18,6 +19,10 @@ use crate::unpack::{Image, Layer, Progress};
 
 /// How long a registry may be silent.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// Tries in a row that get no further, as Docker has them.
+const TRIES_MAX: u32 = 5;
+/// The pause after the first of them; the pauses double.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Where images come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +33,7 @@ pub struct Registry {
     pub login: Option<(String, String)>,
 }
 
-/// Fetches the layers of an image for this host's processor into `folder`, which is there. The library checks their digests.
+/// Fetches the layers of an image for this host's processor into `folder`, which is there. [`crate::unpack`] checks their digests.
 ///
 /// # Errors
 /// [`ImageError::Name`], [`ImageError::Registry`], [`ImageError::Io`].
@@ -39,10 +44,6 @@ pub async fn pull(
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Image, ImageError> {
     let image = reference(registry, name)?;
-    let failed = |e: OciDistributionError| ImageError::Registry {
-        name: image.to_string(),
-        why: reason(&e),
-    };
     // Another part of the program may have chosen it already.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = Client::try_from(ClientConfig {
@@ -51,13 +52,19 @@ pub async fn pull(
         connect_timeout: Some(SILENCE_MAX),
         ..ClientConfig::default()
     });
-    let client = client.map_err(failed)?;
+    let client = client.map_err(|e| refusal(&image, &e))?;
     let login = match &registry.login {
         Some((user, password)) => RegistryAuth::Basic(user.clone(), password.clone()),
         None => RegistryAuth::Anonymous,
     };
-    let found = client.pull_image_manifest(&image, &login).await;
-    let (manifest, digest) = found.map_err(failed)?;
+    let mut tries = Tries::default();
+    let (manifest, digest) = loop {
+        match client.pull_image_manifest(&image, &login).await {
+            Ok(found) => break found,
+            Err(error) if tries.goes_on(&error).await => {}
+            Err(error) => return Err(refusal(&image, &error)),
+        }
+    };
     let mut layers = Vec::new();
     for (at, described) in manifest.layers.iter().enumerate() {
         let file = folder.join(hex_of(&described.digest)?);
@@ -70,9 +77,14 @@ pub async fn pull(
                 size: layer.size,
             });
         };
-        fetch(&client, &image, described, &layer.file, &mut fetched)
-            .await
-            .map_err(failed)?;
+        let mut download = Download {
+            client: &client,
+            image: &image,
+            described,
+            layer: &layer,
+            bytes: 0,
+        };
+        download.finish(&mut fetched).await?;
         layers.push(layer);
     }
     Ok(Image {
@@ -82,23 +94,109 @@ pub async fn pull(
     })
 }
 
-async fn fetch(
-    client: &Client,
-    image: &Reference,
-    described: &OciDescriptor,
-    to: &Path,
-    fetched: &mut (dyn FnMut(u64) + Send),
-) -> Result<(), OciDistributionError> {
-    let mut stream = client.pull_blob_stream(image, described).await?;
-    let mut file = File::create(to).await?;
-    let mut bytes = 0;
-    while let Some(part) = stream.next().await {
-        let part = part?;
-        file.write_all(&part).await?;
-        bytes += part.len() as u64;
-        fetched(bytes);
+/// One layer on its way into its file.
+struct Download<'a> {
+    client: &'a Client,
+    image: &'a Reference,
+    described: &'a OciDescriptor,
+    layer: &'a Layer,
+    /// How much of it is in the file.
+    bytes: u64,
+}
+
+impl Download<'_> {
+    /// Fetches the layer. After a cut it asks for the rest, for as long as tries get further than those before.
+    async fn finish(&mut self, fetched: &mut (dyn FnMut(u64) + Send)) -> Result<(), ImageError> {
+        let mut file = File::create(&self.layer.file)
+            .await
+            .map_err(self.unwritten())?;
+        let (mut tries, mut bytes_most) = (Tries::default(), 0);
+        while let Err(error) = self.fetch_rest(&mut file, fetched).await? {
+            if self.bytes > bytes_most {
+                (tries, bytes_most) = (Tries::default(), self.bytes);
+            }
+            // With all bytes here, it is their digest that is wrong.
+            if self.bytes >= self.layer.size || !tries.goes_on(&error).await {
+                return Err(refusal(self.image, &error));
+            }
+        }
+        file.flush().await.map_err(self.unwritten())
     }
-    Ok(file.flush().await?)
+
+    /// One request. The outer error is this host's, the inner one the registry's.
+    async fn fetch_rest(
+        &mut self,
+        file: &mut File,
+        fetched: &mut (dyn FnMut(u64) + Send),
+    ) -> Result<Result<(), OciDistributionError>, ImageError> {
+        let (client, image, described) = (self.client, self.image, self.described);
+        let answer = match self.bytes {
+            0 => client
+                .pull_blob_stream(image, described)
+                .await
+                .map(BlobResponse::Full),
+            offset => {
+                client
+                    .pull_blob_stream_partial(image, described, offset, None)
+                    .await
+            }
+        };
+        let mut stream = match answer {
+            Ok(BlobResponse::Partial(stream)) => stream,
+            // A registry without ranges begins anew.
+            Ok(BlobResponse::Full(stream)) => {
+                self.bytes = 0;
+                file.rewind().await.map_err(self.unwritten())?;
+                stream
+            }
+            Err(error) => return Ok(Err(error)),
+        };
+        while let Some(part) = stream.next().await {
+            let part = match part {
+                Ok(part) => part,
+                Err(error) => return Ok(Err(error.into())),
+            };
+            file.write_all(&part).await.map_err(self.unwritten())?;
+            self.bytes += part.len() as u64;
+            fetched(self.bytes);
+        }
+        if self.bytes < self.layer.size {
+            return Ok(Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()));
+        }
+        Ok(Ok(()))
+    }
+
+    fn unwritten(&self) -> impl FnOnce(io::Error) -> ImageError + use<> {
+        ImageError::io(format!("write {}", self.layer.file.display()))
+    }
+}
+
+/// Counts the tries that have failed in a row.
+#[derive(Default)]
+struct Tries(u32);
+
+impl Tries {
+    /// Whether another try is worth it; if so, waits until it is due.
+    async fn goes_on(&mut self, error: &OciDistributionError) -> bool {
+        let may_pass = match error {
+            OciDistributionError::RequestError(_) | OciDistributionError::IoError(_) => true,
+            OciDistributionError::ServerError { code, .. } => *code >= 500,
+            _ => false,
+        };
+        self.0 += 1;
+        if !may_pass || self.0 >= TRIES_MAX {
+            return false;
+        }
+        tokio::time::sleep(RETRY_PAUSE * (1 << (self.0 - 1))).await;
+        true
+    }
+}
+
+fn refusal(image: &Reference, error: &OciDistributionError) -> ImageError {
+    ImageError::Registry {
+        name: image.to_string(),
+        why: reason(error),
+    }
 }
 
 fn reference(registry: &Registry, name: &str) -> Result<Reference, ImageError> {
