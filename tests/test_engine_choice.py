@@ -1,6 +1,9 @@
 """Which program a request gets when the hosts lack the version that it names, and what its owner is told."""
 
+from pathlib import Path
+
 import pytest
+from harness import host_upgrade
 from harness.aws import Rds
 from harness.mysql import MysqlClusters
 from harness.poll import until
@@ -44,3 +47,17 @@ def test_an_event_says_that_mariadb_stands_in(region, rds):
     assert len(until(told, 30, "the cluster's event")) == 1
     rds.wait_available("itself")
     assert not [event for event in rds.events("itself") if "stands in" in event]
+
+
+def test_a_postgresql_without_modules_is_not_the_default_and_says_what_it_lacks(make_region):
+    region = make_region()
+    program = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
+    programs = host_upgrade.beside(region.folder / "later", program, host_upgrade.POSTGRES_SAYS.format("99.1"))
+    with region.config.open("a") as config:
+        config.write(f'postgres_bin_dirs = ["{programs}"]\n')
+    region.start()
+    rds = Rds(region)
+    (default,) = rds.api.describe_db_engine_versions(Engine="postgres", DefaultOnly=True)["DBEngineVersions"]
+    assert rds.ask_create("plain")["EngineVersion"] == default["EngineVersion"] != "99.1"
+    assert rds.ask_create("later", EngineVersion="99")["EngineVersion"] == "99.1"
+    assert "event triggers" in rds.wait_event("later", "PostgreSQL 99.1 runs without Quorate's modules")

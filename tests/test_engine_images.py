@@ -189,6 +189,30 @@ def test_a_download_that_gets_no_further_ends(region):
     assert sum(path.endswith(image.layers[0]) for path in registry.asked) == 5
 
 
+def saying(folder, text):
+    """A program that needs no library and only prints a version."""
+    source = f'#include <stdio.h>\nint main(void) {{ puts("{text}"); }}'
+    subprocess.run(["cc", "-static", "-x", "c", "-o", folder / "program", "-"], input=source, text=True, check=True)
+    return (folder / "program").read_bytes()
+
+
+def test_valkey_7_is_found_and_an_old_redis_is_named(region, tmp_path):
+    def add(**files):
+        image = images.Image([layer(**files)]).save(tmp_path / "image.tar")
+        return region.run("engine", "add", "--archive", image, check=False)
+
+    valkey = {"usr__local__bin__valkey-server": saying(tmp_path, "Server v=7.2.7 sha=00000000:0 bits=64")}
+    redis = {"usr__local__bin__redis-server": saying(tmp_path, "Redis server v=6.2.14 sha=00000000:0 bits=64")}
+    too_old = "redis-server has version 6.2.14, but the oldest supported version is 7"
+    refused = add(**redis)
+    assert refused.returncode != 0 and too_old in refused.stderr.splitlines()[-1]
+    said = add(**valkey, **redis).stdout
+    assert "added valkey:7.2.7" in said and too_old in said
+    region.run("engine", "remove", "valkey:7.2.7")
+    refused = add(usr__sbin__mariadbd=valkey["usr__local__bin__valkey-server"])
+    assert refused.returncode != 0 and "cannot be used without mariadb-install-db" in refused.stderr
+
+
 def test_a_registry_without_the_image_is_named(region):
     with images.Registry({}) as registry:
         refused = region.run("engine", "add", f"{registry.address}/library/postgres:9", check=False)

@@ -192,6 +192,13 @@ impl HostEngines {
         Ok(all_of(&databases, &caches))
     }
 
+    /// Why servers in a root are not among its engines.
+    pub(crate) fn skipped_in(root: &EngineRoot) -> anyhow::Result<Vec<String>> {
+        let mut skipped = RedisInstall::skipped_in(root)?;
+        skipped.extend(MysqlInstall::skipped_in(root));
+        Ok(skipped)
+    }
+
     /// The installations of some engines in the roots that were added for them. A root that cannot be used is told of and left out.
     fn added<I>(
         &self,

@@ -64,28 +64,57 @@ impl RedisInstall {
         Ok(RedisInstall::among(&Place::within(root), programs))
     }
 
+    /// Why programs of a root are not among those of [`RedisInstall::open_in`]: one sentence each.
+    ///
+    /// # Errors
+    /// As `open_in`.
+    pub fn skipped_in(root: &EngineRoot) -> Result<Vec<String>, EngineError> {
+        let place = Place::within(root);
+        let programs = programs_inside(root, &REDIS_PROGRAMS)?.into_iter();
+        Ok(programs
+            .filter_map(|program| RedisInstall::open(&place, program).err())
+            .collect())
+    }
+
     /// The root that it lies in; none when it lies on the host.
     #[must_use]
     pub fn root(&self) -> Option<&EngineRoot> {
         self.place.root()
     }
 
+    /// Asks one program what it is; the error says why it cannot be used.
+    fn open(place: &Place, program: PathBuf) -> Result<RedisInstall, String> {
+        let shown = program.display();
+        let text = said(place, &program).unwrap_or_default();
+        let Some((flavour, version)) = parse_redis(&text) else {
+            return Err(format!(
+                "{shown} does not report a version of Redis or Valkey"
+            ));
+        };
+        // Before version 7 a server cannot keep single subcommands from its users.
+        if numbers(&version) < vec![REDIS_MAJOR_MIN] {
+            return Err(format!(
+                "{shown} has version {version}, but the oldest supported version is {REDIS_MAJOR_MIN}"
+            ));
+        }
+        Ok(RedisInstall {
+            flavour,
+            version,
+            program,
+            place: place.clone(),
+        })
+    }
+
     fn among(place: &Place, programs: Vec<PathBuf>) -> Vec<RedisInstall> {
         let mut found: Vec<RedisInstall> = Vec::new();
         for program in programs {
-            let Some((flavour, version)) = said(place, &program).as_deref().and_then(parse_redis)
-            else {
-                continue;
-            };
-            let known = |i: &RedisInstall| i.flavour == flavour && i.version == version;
-            // Before version 7 a server cannot keep single subcommands from its users.
-            if numbers(&version) >= vec![REDIS_MAJOR_MIN] && !found.iter().any(known) {
-                found.push(RedisInstall {
-                    flavour,
-                    version,
-                    program,
-                    place: place.clone(),
-                });
+            match RedisInstall::open(place, program) {
+                Ok(new)
+                    if found
+                        .iter()
+                        .any(|i| i.flavour == new.flavour && i.version == new.version) => {}
+                Ok(new) => found.push(new),
+                Err(why) => tracing::warn!("an installation is skipped: {why}"),
             }
         }
         found.sort_by_key(|i| (i.flavour, std::cmp::Reverse(numbers(&i.version))));
@@ -198,11 +227,12 @@ fn said(place: &Place, program: &Path) -> Option<String> {
     said_by(&mut place.command(program, &["--version"], &[])).ok()
 }
 
-/// Reads `Redis server v=7.0.15 sha=…`, `Valkey server v=8.0.1 sha=…`.
+/// Reads `Redis server v=7.0.15 sha=…`, `Valkey server v=8.0.1 sha=…`, and `Server v=7.2.7 sha=…`: Valkey has its name
+/// there from 8.0 on.
 fn parse_redis(text: &str) -> Option<(RedisFlavour, String)> {
     let flavour = match text.split_whitespace().next()? {
         "Redis" => RedisFlavour::Redis,
-        "Valkey" => RedisFlavour::Valkey,
+        "Valkey" | "Server" => RedisFlavour::Valkey,
         _ => return None,
     };
     let version = text.split_whitespace().find_map(|w| w.strip_prefix("v="))?;

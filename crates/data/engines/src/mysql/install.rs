@@ -91,6 +91,17 @@ impl MysqlInstall {
         }])
     }
 
+    /// Why a server of a root is not among those of [`MysqlInstall::open_in`].
+    #[must_use]
+    pub fn skipped_in(root: &EngineRoot) -> Option<String> {
+        let place = Place::within(root);
+        let server = within(&place, &SERVER_PLACES, Flavour::Mariadb.server())?;
+        let installer = within(&place, &TOOL_PLACES, INSTALLER);
+        installer
+            .is_none()
+            .then(|| format!("{} cannot be used without {INSTALLER}", server.display()))
+    }
+
     /// The root that it lies in; none when it lies on the host.
     #[must_use]
     pub fn root(&self) -> Option<&EngineRoot> {

@@ -43,6 +43,7 @@ pub use config::PostgresConfig;
 pub use conninfo::Upstream;
 pub use controldata::{ControlData, raise_to};
 pub use marker::{MemberMarker, MemberRole};
+pub use modules::MAJORS as MODULE_MAJORS;
 pub use paths::{DataState, MemberPaths};
 pub use position::{TimelineId, WalPosition};
 pub use probe::{

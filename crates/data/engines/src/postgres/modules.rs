@@ -98,7 +98,7 @@ impl Modules {
 }
 
 /// The versions whose interfaces the sources were held against.
-const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
+pub const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
 /// Asked for in this order when `CC` names none.
 const COMPILERS: [&str; 2] = ["cc", "gcc"];
 const FLAGS: [&str; 5] = ["-shared", "-fPIC", "-O2", "-x", "c"];

@@ -63,7 +63,7 @@ fn add_root(layout: &Layout, engines: &HostEngines, folder: &Path) -> anyhow::Re
         "{} holds Quorate's own data: a root must be a separate folder that contains a small Linux system",
         root.display()
     );
-    let found = engines.in_root(&engines.root(root.clone()))?;
+    let found = find(engines, &root)?;
     ensure!(
         !found.is_empty(),
         "there is no engine in {0}: install one there, for example with `chroot {0} apt-get install postgresql`",
@@ -81,10 +81,10 @@ fn add_image(
 ) -> anyhow::Result<()> {
     let root = growing.folder().join("root");
     unpack(image, &root, &mut |at| shown.show(at))?;
-    let found = engines.in_root(&engines.root(root.clone()))?;
+    let found = find(engines, &root)?;
     ensure!(
         !found.is_empty(),
-        "there is no engine in this image: Quorate looks for PostgreSQL, MariaDB, Redis, Valkey and Memcached"
+        "there is no engine in this image: Quorate looks for PostgreSQL, MySQL, MariaDB, Redis, Valkey and Memcached"
     );
     let (_, digest) = image.digest.split_once(':').unwrap_or_default();
     let name = digest.get(..DIGEST_LENGTH).unwrap_or(digest);
@@ -94,6 +94,21 @@ fn add_image(
         name => format!("{name}@{}", image.digest),
     };
     note(engines, found, &kept, Some(from))
+}
+
+/// The engines of a root that can be used. Servers that cannot are named with the reason.
+fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
+    let root = engines.root(root.to_path_buf());
+    let (found, skipped) = (engines.in_root(&root)?, HostEngines::skipped_in(&root)?);
+    ensure!(
+        !found.is_empty() || skipped.is_empty(),
+        "no engine can be added: {}",
+        skipped.join("; ")
+    );
+    for why in skipped {
+        say(&format!("skipped: {why}"));
+    }
+    Ok(found)
 }
 
 fn note(

@@ -32,7 +32,7 @@ pub use enum_words::enum_words;
 pub use formula::{FormulaError, evaluate, is_formula};
 pub use libraries::{PRELOAD_LIBRARIES, PreloadLibrary};
 pub use mysql::mysql_parameters;
-pub use notices::version_notice;
+pub use notices::{lacks_modules, version_notice};
 pub use owned_parameters::is_owned;
 pub use versions::{
     is_major_upgrade, is_minor_upgrade, is_of_other_format, series_of, version_for, version_key,

@@ -1,7 +1,17 @@
 //! What the owner of a new database is told about the program that runs it, where that is not what the request suggests.
 
-use crate::catalogue::engine::{Program, is_stand_in, program_version};
+use quorate_engines::postgres::MODULE_MAJORS;
+
+use crate::catalogue::engine::{Program, is_stand_in, major_of, program_version};
 use crate::catalogue::versions::version_key;
+
+/// Whether this is a PostgreSQL that Quorate has no modules for. It runs, but it is the default only where there is no other.
+#[must_use]
+pub fn lacks_modules(engine_version: &str) -> bool {
+    let major = major_of(engine_version).parse::<u32>();
+    Program::of_version(engine_version) == Program::Postgres
+        && major.is_ok_and(|major| !MODULE_MAJORS.contains(&major))
+}
 
 /// The message of an event for a new instance or cluster; none where the program is what users expect. `told` is the version that
 /// the API reports.
@@ -12,6 +22,15 @@ pub fn version_notice(engine_version: &str, told: &str) -> Option<String> {
         return Some(format!(
             "MariaDB {runs} stands in for MySQL. Its SQL differs in places, and its data cannot be upgraded to MySQL. For MySQL \
              itself, run `quorate engine add mysql:8.0` on the hosts of all zones, then create a new database."
+        ));
+    }
+    if lacks_modules(engine_version) {
+        return Some(format!(
+            "PostgreSQL {runs} runs without Quorate's modules, which support versions {} to {}. The master user cannot create \
+             event triggers or untrusted extensions, or use logical replication. pg_cancel_backend is refused, and a cancel \
+             over TLS can acknowledge a commit that the standby does not have.",
+            MODULE_MAJORS.start(),
+            MODULE_MAJORS.end()
         ));
     }
     let is_mysql = Program::of_version(told) == Program::Mysql;

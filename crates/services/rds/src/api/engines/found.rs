@@ -9,8 +9,8 @@ use quorate_control::Stored;
 use crate::api::context::Context;
 use crate::api::error::RdsError;
 use crate::catalogue::{
-    ApiEngine, Program, family_of, major_of, matches_version, program_version, series_of,
-    version_for, version_key,
+    ApiEngine, Program, family_of, lacks_modules, major_of, matches_version, program_version,
+    series_of, version_for, version_key,
 };
 use crate::model::Host;
 
@@ -140,7 +140,9 @@ impl Engines {
         let fitting = all.filter(|((of, ..), (version, _))| *of == engine && means(version));
         // Of equals the last one, which is the newest.
         let best = fitting.max_by_key(|((_, program, _), (version, zones))| {
-            (engine == ApiEngine::AuroraMysql).then(|| suits(*program, version, zones.len()))
+            let of_cluster =
+                (engine == ApiEngine::AuroraMysql).then(|| suits(*program, version, zones.len()));
+            (!lacks_modules(version), of_cluster)
         });
         best.map(|(_, (version, _))| version.as_str())
     }

@@ -8,8 +8,8 @@ use crate::api::engines::Engines;
 use crate::api::error::RdsError;
 use crate::api::filter::Filters;
 use crate::catalogue::{
-    ApiEngine, family_of, is_major_upgrade, is_minor_upgrade, major_of, matches_version,
-    version_key,
+    ApiEngine, family_of, is_major_upgrade, is_minor_upgrade, lacks_modules, major_of,
+    matches_version, version_key,
 };
 
 /// `DescribeDBEngineVersions`.
@@ -55,7 +55,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Result<Vec<Element>, RdsE
             })
     });
     if default_only {
-        // Versions stand newest first: the first of each engine is its default.
+        // Versions stand newest first: the first of each engine that Quorate has modules for is its default.
+        shown.sort_by_key(|(engine, version)| (*engine, lacks_modules(version)));
         shown.dedup_by_key(|(engine, _)| *engine);
     }
     let key = |(engine, version): &(ApiEngine, &str)| {
