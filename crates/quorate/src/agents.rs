@@ -112,22 +112,6 @@ pub(crate) fn cache_agent(
     Ok(Arc::new(host.with_archive(parts.archive.cloned())))
 }
 
-/// The archive for snapshots. A node whose archive cannot be used runs all the same, as its databases need none; snapshots
-/// then fail, and say so.
-pub(crate) fn open_archive(config: &Config) -> Option<Archive> {
-    let Some(archive) = &config.archive else {
-        tracing::warn!("no archive is configured: this node cannot take or restore snapshots");
-        return None;
-    };
-    match Archive::open(archive) {
-        Ok(archive) => Some(archive),
-        Err(e) => {
-            tracing::error!(error = %e, "this node cannot take or restore snapshots");
-            None
-        }
-    }
-}
-
 pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<EngineAccount> {
     let account = EngineAccount::resolve(Some(&config.engine_account))?;
     account.shut_out_others(folder)?;

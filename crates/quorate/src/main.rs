@@ -5,6 +5,7 @@
 mod access_keys;
 mod address_range;
 mod agents;
+mod archive_check;
 mod cancels;
 mod cli;
 mod client;

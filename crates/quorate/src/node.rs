@@ -32,7 +32,8 @@ use quorate_region::{Identity, NodeInfo, PeerRole, RegionMap};
 use quorate_volume::SegmentHost;
 use quorate_volume::store::Options;
 
-use crate::agents::{AgentParts, aurora_agent, cache_agent, open_archive, rds_agent};
+use crate::agents::{AgentParts, aurora_agent, cache_agent, rds_agent};
+use crate::archive_check::{open_archive, report_archive};
 use crate::config::Config;
 use crate::engines::{HostEngines, follow_engines};
 use crate::region_setup::make_own_folder;
@@ -233,7 +234,8 @@ pub(crate) async fn run(
     let lease = Lease::new(config.lease());
     let generation = own.identity.generation.to_be_bytes().to_vec();
     lease.observe(GENERATION_KEY, Some(generation));
-    let archive = open_archive(&config);
+    let opened = open_archive(&config);
+    let archive = opened.as_ref().ok().cloned();
     let engines = HostEngines::of_node(&folder, &config, added)?;
     let parts = AgentParts {
         folder: &folder,
@@ -265,6 +267,7 @@ pub(crate) async fn run(
     tasks.spawn(follow_directory(catalog.view().clone(), directory));
     tasks.spawn(keep_session(&own, lease.clone(), catalog.view().clone()));
     tasks.spawn(crate::metrics::report_disk(folder.clone(), lease.clone()));
+    tasks.spawn(report_archive(opened, lease.clone()));
     tasks.spawn(dynamodb.clone().run(stop.all.clone()));
     if let Some(replica) = &replica {
         let on_end = PartitionHost::on_end(&dynamodb);

@@ -12,8 +12,8 @@
 //! - So bytes without a description are what a crash left; nothing lists or reads them.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use object_store::aws::AmazonS3Builder;
 use object_store::local::LocalFileSystem;
@@ -51,6 +51,8 @@ struct Inner {
     place: String,
     /// Set once a device failed under a write: what its cache holds is unknown from then on.
     is_poisoned: AtomicBool,
+    /// Why the last check found that objects cannot be read back.
+    flaw: Mutex<Option<String>>,
 }
 
 impl fmt::Debug for Archive {
@@ -173,13 +175,17 @@ impl Archive {
     }
 
     /// Makes the object: creates its description, after the bytes are durable. Removes the bytes when another writer
-    /// has the name; leaves them when the outcome is unknown.
+    /// has the name or the bucket is unfit; leaves them when the outcome is unknown.
     pub(crate) async fn claim(
         &self,
         name: &ObjectName,
         description: &Description,
     ) -> Result<(), ArchiveError> {
         let data = self.data_key(name, &description.data);
+        if let Err(unfit) = self.check_fit() {
+            self.discard(name, &data).await;
+            return Err(unfit);
+        }
         self.sync_way(&data).await?;
         for _ in 0..CLAIMS_MAX {
             let key = self.description_key(name);
@@ -223,6 +229,29 @@ impl Archive {
             }
             _ => {}
         }
+    }
+
+    pub(crate) fn set_flaw(&self, flaw: Option<String>) {
+        *self
+            .inner
+            .flaw
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = flaw;
+    }
+
+    /// Refuses a bucket in which the last check has found a flaw.
+    pub(crate) fn check_fit(&self) -> Result<(), ArchiveError> {
+        let flaw = self
+            .inner
+            .flaw
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        flaw.clone().map_or(Ok(()), |why| {
+            Err(ArchiveError::Unfit {
+                place: self.to_string(),
+                why,
+            })
+        })
     }
 
     /// Refuses to write after a device has failed.
@@ -279,6 +308,7 @@ impl Inner {
             prefix,
             place,
             is_poisoned: AtomicBool::new(false),
+            flaw: Mutex::new(None),
         }
     }
 }

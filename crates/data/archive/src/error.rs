@@ -62,6 +62,14 @@ pub enum ArchiveError {
         /// The last failure.
         detail: String,
     },
+    /// A server takes objects, but cannot give them back.
+    #[error("{place} cannot keep backups: {why}")]
+    Unfit {
+        /// The bucket and its server.
+        place: String,
+        /// What it does wrong.
+        why: String,
+    },
     /// A text that is no object's name.
     #[error("`{name}` is not a valid object name: {why}")]
     BadName {

@@ -7,6 +7,7 @@
 mod archive;
 mod bounds;
 mod bucket;
+mod check;
 mod config;
 mod copy;
 mod credentials;

@@ -55,6 +55,9 @@ pub(crate) async fn run_up(options: UpOptions) -> anyhow::Result<()> {
         make_own_folder(&layout.archive())?;
     }
     let _lock = lock(&layout)?;
+    if layout.regions().is_empty() {
+        crate::archive_check::refuse_unfit_bucket(&config).await?;
+    }
     let mut nodes: Vec<NodeId> = Vec::new();
     let mut followed = Vec::new();
     for (ordinal, region) in regions.iter().enumerate() {

@@ -3,6 +3,7 @@
 //! Owns placement, failover, statuses and the end of deleted instances. Must not touch an engine. Each write is
 //! conditional on the record that it was decided on, so a controller that was deposed does no harm.
 
+mod archive;
 mod backup;
 mod config;
 mod departure;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_control::{CatalogError, Controller, Plan, Roster, View};
 
+use crate::controller::archive::plan_notices;
 use crate::controller::backup::{plan_logs, plan_orphans};
 use crate::controller::config::ControllerConfig;
 use crate::controller::plan::plan_instance;
@@ -31,7 +32,8 @@ impl Controller for RdsController {
         let instances = world.instances.iter();
         let plans = instances.filter_map(|stored| plan_instance(world, stored));
         let of_gone = plan_orphans(world).into_iter().chain(plan_logs(world));
-        Ok(plans.chain(of_gone).collect())
+        let notices = plan_notices(world, &view.list()?);
+        Ok(plans.chain(of_gone).chain(notices).collect())
     }
 
     fn rest(&self) -> Duration {

@@ -2,6 +2,7 @@
 //!
 //! Owns the record types and their versions. Must not know how they are reached or carried out.
 
+mod archive;
 mod backup;
 mod cluster_form;
 mod event;
@@ -22,6 +23,8 @@ mod transitions;
 mod upgrade;
 mod verifier;
 
+pub(crate) use archive::ArchiveNotice;
+pub use archive::ArchiveReport;
 pub use backup::{
     Archiver, InstanceBackup, LogOffset, LogPlace, Proved, RestoreLog, Retained, Trial,
 };

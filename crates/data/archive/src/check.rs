@@ -1,0 +1,65 @@
+//! Tries whether a bucket can give back what it is given, before a backup depends on it.
+
+use object_store::path::Path as Key;
+use object_store::{ObjectStoreExt, PutPayload};
+
+use crate::{Archive, ArchiveError};
+
+/// Where the probes lie. No description names them, so they are no objects.
+const FOLDER: &str = "check";
+const PROBE: &[u8] = b"Quorate checks that this bucket works, and then removes this key.";
+
+impl Archive {
+    /// Writes a small key to a bucket, reads it by ranges as a fetch does, and removes it. A folder was checked when it was opened.
+    ///
+    /// After [`ArchiveError::Unfit`] this archive makes no objects, until a later check succeeds: nobody could restore them.
+    ///
+    /// # Errors
+    /// [`ArchiveError::Unfit`]; or why the bucket could not be written or asked.
+    pub async fn check(&self) -> Result<(), ArchiveError> {
+        if self.folder().is_some() {
+            return Ok(());
+        }
+        let key = Key::from(format!(
+            "{}{FOLDER}/{:016x}",
+            self.prefix(),
+            rand::random::<u64>()
+        ));
+        let written = self.store().put(&key, PutPayload::from_static(PROBE)).await;
+        written.map_err(ArchiveError::store(format!("writing to {self}")))?;
+        let flaw = self.find_flaw(&key).await;
+        // Backups work in a bucket that forbids removals.
+        if let Err(error) = self.store().delete(&key).await {
+            tracing::warn!(%key, %error, "a key cannot be removed from the archive");
+        }
+        self.set_flaw(flaw?);
+        self.check_fit()
+    }
+
+    /// What the server does wrong when the probe is read; none where it does all right.
+    async fn find_flaw(&self, key: &Key) -> Result<Option<String>, ArchiveError> {
+        // Some servers answer a range that covers the whole key otherwise than a part.
+        for range in [8..24, 0..PROBE.len()] {
+            let read = self
+                .store()
+                .get_range(key, range.start as u64..range.end as u64)
+                .await;
+            match read.map_err(ArchiveError::store(format!("reading from {self}"))) {
+                Ok(bytes) if bytes == PROBE[range] => {}
+                Ok(_) => {
+                    return Ok(Some(String::from(
+                        "it answers a request for a range with the wrong bytes",
+                    )));
+                }
+                // An answer that is neither a refusal nor a failure of the server's own.
+                Err(ArchiveError::Io { source, .. }) => {
+                    return Ok(Some(format!(
+                        "it does not answer a request for a range as S3 does ({source})"
+                    )));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(None)
+    }
+}

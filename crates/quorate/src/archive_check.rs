@@ -1,0 +1,69 @@
+//! Opens the archive of the configuration, and finds out whether it works before a backup depends on it.
+
+use std::time::Duration;
+
+use quorate_archive::{Archive, ArchiveConfig, ArchiveError};
+use quorate_control::Lease;
+use quorate_rds::model::ArchiveReport;
+
+use crate::config::Config;
+
+/// Time between two checks of an archive that works, and of one that does not.
+const CHECK_EVERY: Duration = Duration::from_secs(600);
+const CHECK_FAILING_EVERY: Duration = Duration::from_secs(5);
+/// How long a new installation waits for its bucket's answers.
+const FIRST_CHECK_WAIT: Duration = Duration::from_secs(10);
+
+/// The archive for snapshots, or why there is none. A node whose archive cannot be used runs all the same, as its databases need
+/// none; snapshots then fail, and say so.
+pub(crate) fn open_archive(config: &Config) -> Result<Archive, String> {
+    let archive = config
+        .archive
+        .as_ref()
+        .ok_or("no archive is configured; set `archive` in the configuration of all nodes")?;
+    Archive::open(archive).map_err(|error| error.to_string())
+}
+
+/// Checks the archive again and again, and has the node's session carry the result; for as long as it is polled.
+pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: Lease) {
+    let mut last = None;
+    loop {
+        let trouble = match &archive {
+            Ok(archive) => archive.check().await.err().map(|error| error.to_string()),
+            Err(why) => Some(why.clone()),
+        };
+        match (&trouble, &last) {
+            (Some(why), None) => tracing::warn!(why, "this node cannot take or restore snapshots"),
+            (None, Some(_)) => tracing::info!("the archive works again"),
+            _ => {}
+        }
+        let pause = if trouble.is_some() {
+            CHECK_FAILING_EVERY
+        } else {
+            CHECK_EVERY
+        };
+        last.clone_from(&trouble);
+        let report =
+            serde_json::to_vec(&ArchiveReport { trouble }).expect("a report is plain data");
+        lease.observe(ArchiveReport::KEY, Some(report));
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Refuses to begin a new installation with a bucket that could never restore a backup. Anything else may pass, and is left to
+/// the nodes to report.
+pub(crate) async fn refuse_unfit_bucket(config: &Config) -> anyhow::Result<()> {
+    let Some(bucket @ ArchiveConfig::S3(_)) = &config.archive else {
+        return Ok(());
+    };
+    let check = async { Archive::open(bucket)?.check().await };
+    match tokio::time::timeout(FIRST_CHECK_WAIT, check).await {
+        Ok(Ok(())) => {}
+        Ok(Err(unfit @ ArchiveError::Unfit { .. })) => return Err(unfit.into()),
+        Ok(Err(error)) => tracing::warn!(%error, "backups fail until the archive works"),
+        Err(_) => {
+            tracing::warn!("the archive's bucket does not answer: backups fail until it does")
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,93 @@
+//! Tells the owners of instances and clusters with automated backups when a node cannot use the archive, and when it can again.
+//!
+//! Any node counts: a failover or a move may bring the work there.
+
+use std::collections::BTreeMap;
+
+use quorate_base::NodeId;
+use quorate_control::{Plan, Stored, Txn};
+
+use crate::controller::world::World;
+use crate::events::{cluster_event, instance_event};
+use crate::model::{ArchiveNotice, ArchiveReport, Desired, EventCategory};
+
+/// A resource that asks for automated backups, by its identifier.
+#[derive(Clone, Copy)]
+enum BackedUp<'w> {
+    Instance(&'w str),
+    Cluster(&'w str),
+}
+
+/// The events that are due, each with the change of its notice.
+pub(super) fn plan_notices(world: &World, notices: &[Stored<ArchiveNotice>]) -> Vec<Plan> {
+    let mut untold = backed_up(world);
+    let mut plans = Vec::new();
+    for notice in notices {
+        let (resource, node) = (untold.remove(notice.id.as_str()), &notice.record.node);
+        let is_known = world.roster.nodes().any(|(known, _)| known == node);
+        let txn = Txn::new().remove(notice);
+        let txn = match resource {
+            Some(resource)
+                if report(world, node).is_some_and(|report| report.trouble.is_none()) =>
+            {
+                let message =
+                    format!("Node {node} can use the archive for automated backups again");
+                tell(world, txn, resource, &message, EventCategory::Recovery)
+            }
+            Some(_) if is_known => continue,
+            _ => txn,
+        };
+        let what = format!("{}: the notice about the archive has ended", notice.id);
+        plans.push(Plan { txn, what });
+    }
+    let mut alive = world.roster.alive().into_iter();
+    let trouble = alive.find_map(|node| Some((report(world, &node)?.trouble?, node)));
+    let Some((why, node)) = trouble else {
+        return plans;
+    };
+    let message = format!(
+        "Node {node} cannot take automated backups, because it cannot use the archive: {why}"
+    );
+    let notice = ArchiveNotice { node };
+    plans.extend(untold.into_iter().map(|(resource_id, resource)| {
+        let txn = Txn::new().insert(resource_id, &notice);
+        Plan {
+            txn: tell(world, txn, resource, &message, EventCategory::Failure),
+            what: format!("{resource_id}: {message}"),
+        }
+    }));
+    plans
+}
+
+fn report(world: &World, node: &NodeId) -> Option<ArchiveReport> {
+    world.roster.report(node, ArchiveReport::KEY)
+}
+
+/// By resource id.
+fn backed_up(world: &World) -> BTreeMap<&str, BackedUp<'_>> {
+    let wants = |desired: Desired, days: u32| desired != Desired::Deleted && days > 0;
+    let instances = world.instances.iter();
+    let instances = instances
+        .filter(|i| wants(i.record.desired, i.record.settings.backup_retention_days))
+        .map(|i| (i.record.resource_id.as_str(), BackedUp::Instance(&i.id)));
+    let clusters = world.clusters.iter();
+    let clusters = clusters
+        .filter(|c| wants(c.record.desired, c.record.settings.backup_retention_days))
+        .map(|c| (c.record.resource_id.as_str(), BackedUp::Cluster(&c.id)));
+    instances.chain(clusters).collect()
+}
+
+fn tell(
+    world: &World,
+    txn: Txn,
+    resource: BackedUp<'_>,
+    message: &str,
+    category: EventCategory,
+) -> Txn {
+    let owner = &world.config.owner;
+    let (id, event) = match resource {
+        BackedUp::Instance(id) => instance_event(world.now, owner, id, message, category),
+        BackedUp::Cluster(id) => cluster_event(world.now, owner, id, message, category),
+    };
+    txn.put(&id, &event)
+}

@@ -1,0 +1,93 @@
+"""No backup is promised without an archive that works."""
+
+import subprocess
+
+import pytest
+
+from harness.aurora import Clusters
+from harness.aws import Rds
+from harness.bucket import Bucket
+from harness.dynamodb import dynamodb, eventually, make_table, put
+from harness.poll import until
+
+WITHIN_S = 60
+
+
+@pytest.fixture
+def bucket():
+    with Bucket() as bucket:
+        yield bucket
+
+
+def write_key(file, key):
+    file.write_text(f"[default]\naws_access_key_id = {key}\naws_secret_access_key = example\n")
+
+
+@pytest.fixture
+def region(make_region, bucket, tmp_path):
+    """A region with that bucket, not started yet."""
+    write_key(tmp_path / "key", "first")
+    region = make_region(**bucket.settings(), **{"archive.s3.credentials_file": str(tmp_path / "key")})
+    yield region
+    region.close()
+
+
+def back_up(api, table):
+    return api.create_backup(TableName=table, BackupName="nightly")["BackupDetails"]["BackupArn"]
+
+
+def status_of(api, arn):
+    return api.describe_backup(BackupArn=arn)["BackupDescription"]["BackupDetails"]["BackupStatus"]
+
+
+def wait_available(api, arn):
+    eventually(lambda: status_of(api, arn), "AVAILABLE", "the backup", WITHIN_S)
+
+
+def wait_failure(region, name, part):
+    def told():
+        return [row for row in region.json("backups") if row["id"] == name and part in (row["failure"] or "")]
+
+    return until(told, WITHIN_S, f"`quorate backups` says '{part}' of {name}", pause=0.3)
+
+
+def test_owners_of_backups_are_told_that_there_is_no_archive(make_region):
+    region = make_region(**{"archive.folder": "/proc/no-such-folder"})
+    region.start()
+    rds, clusters = Rds(region), Clusters(region)
+    rds.create("later", BackupRetentionPeriod=0)
+    rds.ask_create("kept", BackupRetentionPeriod=7)
+    clusters.create("cluster", members=0)
+    assert "/proc/no-such-folder" in rds.wait_event("kept", "cannot take automated backups")
+    until(lambda: [event for event in clusters.events("cluster") if "archive" in event], 30, "the cluster's event")
+    assert not [event for event in rds.events("later") if "archive" in event]
+    rds.api.modify_db_instance(DBInstanceIdentifier="later", BackupRetentionPeriod=1, ApplyImmediately=True)
+    rds.wait_event("later", "cannot take automated backups")
+    assert sum("cannot take automated backups" in event for event in rds.events("kept")) == 1
+    region.stop()
+
+
+def test_a_new_installation_refuses_a_bucket_without_ranges(region, bucket):
+    bucket.has_ranges = False
+    refused = subprocess.run(region.up_command(), capture_output=True, text=True, timeout=30, check=False)
+    assert refused.returncode != 0
+    assert "the bucket backups" in refused.stderr and "request for a range" in refused.stderr
+    assert bucket.objects == {}
+
+
+def test_no_backup_becomes_available_in_a_bucket_without_ranges(region, bucket):
+    region.start()
+    region.stop()
+    bucket.has_ranges = False
+    region.start()
+    rds, api = Rds(region), dynamodb(region)
+    rds.ask_create("kept")
+    assert "request for a range" in rds.wait_event("kept", "cannot take automated backups")
+    make_table(api, "shop")
+    put(api, "shop", "a")
+    arn = back_up(api, "shop")
+    wait_failure(region, "shop", "request for a range")
+    assert status_of(api, arn) == "CREATING" and "LatestRestorableTime" not in rds.describe("kept")
+    bucket.has_ranges = True
+    rds.wait_event("kept", "can use the archive for automated backups again")
+    wait_available(api, arn)
