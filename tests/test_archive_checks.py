@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from harness.aurora import Clusters
-from harness.aws import Rds
+from harness.aws import Rds, error_of
 from harness.bucket import Bucket
-from harness.dynamodb import dynamodb, eventually, make_table, put
+from harness.dynamodb import dynamodb, eventually, make_table, put, wait_gone
 from harness.poll import until
 
 WITHIN_S = 60
@@ -91,3 +91,23 @@ def test_no_backup_becomes_available_in_a_bucket_without_ranges(region, bucket):
     bucket.has_ranges = True
     rds.wait_event("kept", "can use the archive for automated backups again")
     wait_available(api, arn)
+
+
+def test_a_restore_that_cannot_go_on_ends_and_says_why(region, bucket):
+    region.start()
+    api = dynamodb(region)
+    make_table(api, "shop")
+    put(api, "shop", "a")
+    arn = back_up(api, "shop")
+    wait_available(api, arn)
+    bucket.has_ranges = False
+    api.restore_table_from_backup(TargetTableName="again", BackupArn=arn)
+    wait_failure(region, "again", "the restore has failed: ")
+    wait_gone(api, "again")
+    code, _, message = error_of(api.describe_table, TableName="again")
+    assert code == "ResourceNotFoundException" and "Its restore failed: reading the object" in message
+    bucket.has_ranges = True
+    api.restore_table_from_backup(TargetTableName="again", BackupArn=arn)
+    api.get_waiter("table_exists").wait(TableName="again", WaiterConfig={"Delay": 1, "MaxAttempts": WITHIN_S})
+    assert api.scan(TableName="again")["Count"] == 1
+    assert "again" not in [row["id"] for row in region.json("backups")]

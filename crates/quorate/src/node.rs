@@ -353,6 +353,9 @@ fn spawn_controllers(
         replica.clone(),
         site,
     ));
+    tasks.spawn(forget_old_events::<quorate_dynamodb::model::FailedRestore>(
+        replica.clone(),
+    ));
     tasks.spawn(run_envoys(replica.clone(), dynamodb.region()));
     let databases = quorate_rds::controller::ControllerConfig {
         owner: owner.clone(),

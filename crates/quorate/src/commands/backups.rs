@@ -5,7 +5,9 @@ use serde::Serialize;
 use quorate_backup::Restorable;
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, Stored};
-use quorate_dynamodb::model::{Backup, BackupKind, BackupState, Filling, TableRecord};
+use quorate_dynamodb::model::{
+    Backup, BackupKind, BackupState, FailedRestore, Filling, TableRecord,
+};
 use quorate_rds::clusters::backup as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
@@ -72,6 +74,12 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
         {
             rows.push(row(id, Some(format!("the restore is not finished: {why}"))));
         }
+    }
+    for Stored { id, record, .. } in catalog.list::<FailedRestore>().await? {
+        rows.push(row(
+            id,
+            Some(format!("the restore has failed: {}", record.why)),
+        ));
     }
     Ok(rows)
 }

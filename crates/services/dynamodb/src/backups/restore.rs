@@ -1,29 +1,83 @@
 //! Fills a new table from a backup.
 
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Txn, retry};
 use quorate_dynamo_store::{Change, WriteOp};
 
 use crate::backups::error::JobError;
 use crate::backups::loader::Loader;
 use crate::backups::reader::BackupReader;
 use crate::backups::site::Site;
-use crate::model::{BackupMoment, Filling, TableRecord};
+use crate::model::{BackupMoment, FailedRestore, Filling, TableNumber, TableRecord, TableStatus};
 
-/// Lets the table become active, or notes why it cannot.
+/// Attempts in a row that may fail for a reason that does not pass by itself, such as a damaged object.
+const ATTEMPTS_MAX: u32 = 6;
+/// The time between two of them: an archive's file system may be on its way back.
+const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
+
+/// Lets the table become active, or gives the restore up. An error that passes by itself is left to the job's next step.
 pub(super) async fn restore(site: &Site, name: &str) -> Result<(), JobError> {
-    let table = site
-        .catalog
-        .read::<TableRecord>(name)
-        .await?
-        .map(|stored| stored.record);
-    let Some(
-        table @ TableRecord {
-            filling: Some(Filling::Restore { from, .. }),
-            ..
-        },
-    ) = &table
-    else {
+    let Some(table) = site.catalog.read::<TableRecord>(name).await? else {
         return Ok(());
     };
+    let Some(Filling::Restore { from, .. }) = &table.record.filling else {
+        return Ok(());
+    };
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        match attempt(site, name, &table.record, from).await {
+            Err(error) if !error.passes() && attempts < ATTEMPTS_MAX => {
+                tracing::warn!(table = name, %error, "a restore of a table will be retried");
+                tokio::time::sleep(ATTEMPT_PAUSE).await;
+            }
+            Err(error) if !error.passes() => {
+                return give_up(site, name, table.record.number, &error).await;
+            }
+            done => return done,
+        }
+    }
+}
+
+/// Deletes the table, and keeps the reason.
+async fn give_up(
+    site: &Site,
+    name: &str,
+    number: TableNumber,
+    error: &JobError,
+) -> Result<(), JobError> {
+    tracing::error!(table = name, %error, "a restore of a table has failed, and the table is deleted");
+    let failed = FailedRestore {
+        at: UnixMillis::now(),
+        why: error.to_string(),
+    };
+    let written = retry(|| async {
+        let table = site.catalog.read::<TableRecord>(name).await?;
+        let Some(table) =
+            table.filter(|table| table.record.number == number && table.record.filling.is_some())
+        else {
+            return Ok(());
+        };
+        let record = TableRecord {
+            status: TableStatus::Deleting,
+            filling: None,
+            ..table.record.clone()
+        };
+        let txn = Txn::new().replace(&table, &record).put(name, &failed);
+        site.catalog.commit(txn).await.map(drop)
+    });
+    Ok(written.await?)
+}
+
+/// Fills the table from the beginning, and notes in its record what came of it.
+async fn attempt(
+    site: &Site,
+    name: &str,
+    table: &TableRecord,
+    from: &BackupMoment,
+) -> Result<(), JobError> {
     let filled = fill(site, name, table, from).await;
     let note = |now: &mut TableRecord| {
         match (&filled, &mut now.filling) {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::Record;
+use quorate_control::{Dated, Record};
 use quorate_dynamo_store::{PartitionId, Sequence, TapId};
 
 use crate::model::{TableNumber, TableRecord};
@@ -180,6 +180,27 @@ pub enum Filling {
     Import(String),
     /// From the other regions of its global table.
     Replica,
+}
+
+/// A restore that was given up. DynamoDB has no status for such a table, so the table goes and this says why. Id in the catalog:
+/// the table's name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedRestore {
+    /// When it was given up.
+    pub at: UnixMillis,
+    /// The error of its last attempt.
+    pub why: String,
+}
+
+impl Record for FailedRestore {
+    const TABLE: &'static str = "dynamodb/failed-restore";
+    const VERSION: u32 = 1;
+}
+
+impl Dated for FailedRestore {
+    fn at(&self) -> UnixMillis {
+        self.at
+    }
 }
 
 #[cfg(test)]

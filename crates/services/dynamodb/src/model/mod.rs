@@ -11,7 +11,7 @@ mod table;
 mod taps;
 mod transfer;
 
-pub use backup::{Backup, BackupKind, BackupMoment, BackupState, Filling};
+pub use backup::{Backup, BackupKind, BackupMoment, BackupState, FailedRestore, Filling};
 pub(crate) use backup::{Base, Chain, DAY_MS, DAYS_MAX, LogEnd};
 pub use global::Global;
 pub(crate) use ids::uuid;

@@ -16,8 +16,8 @@ use crate::api::tables::request::{
 };
 use crate::api::tables::rules::{self, Owner, Unfinished};
 use crate::model::{
-    Billing, IdCounter, KeyElement, TableClass, TableNumber, TableRecord, TableStatus, TableTaps,
-    uuid,
+    Billing, FailedRestore, IdCounter, KeyElement, TableClass, TableNumber, TableRecord,
+    TableStatus, TableTaps, uuid,
 };
 
 /// Elements of a table's key and of a local index's.
@@ -213,6 +213,7 @@ pub(super) async fn insert(
     }
     let counter = catalog.read(IdCounter::ID).await?;
     let txn = record.insertion(name, counter.as_ref(), with);
+    let txn = txn.discard::<FailedRestore>(name);
     catalog.commit(txn).await?;
     Ok(record)
 }

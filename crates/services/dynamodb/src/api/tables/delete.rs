@@ -35,7 +35,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 
 /// Whether the table can go.
 fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
-    // A restore that fails is tried again until somebody gives it up.
+    // A restore that fails may be given up before its last attempt.
     if let Some(Filling::Restore {
         trouble: Some(_), ..
     }) = table.filling

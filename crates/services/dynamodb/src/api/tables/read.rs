@@ -9,7 +9,7 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::ledger::is_internal;
-use crate::model::TableRecord;
+use crate::model::{FailedRestore, TableRecord};
 
 /// Names on a page, at most and where no limit was sent.
 const PAGE_MAX: usize = 100;
@@ -33,7 +33,17 @@ pub(super) fn named_table<'b>(
 /// `DescribeTable`.
 pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
     let name = named_table(context, body)?;
-    let read = context.table(name).await?;
+    let Some(read) = context.catalog().read::<TableRecord>(name).await? else {
+        let mut error = ApiError::table_not_found(name);
+        // Callers that wait for a restore ask here, and DynamoDB has no events.
+        if let Some(failed) = context.catalog().read::<FailedRestore>(name).await? {
+            error.message = format!(
+                "{}. Its restore failed: {}",
+                error.message, failed.record.why
+            );
+        }
+        return Err(error);
+    };
     context.region.figures.refresh(name).await;
     let table = table_description(context, name, &read.record);
     Ok(json!({ "Table": table }))
