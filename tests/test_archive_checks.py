@@ -6,7 +6,7 @@ import pytest
 
 from harness.aurora import Clusters
 from harness.aws import Rds, error_of
-from harness.bucket import Bucket
+from harness.bucket import ROLE_TOKEN, Bucket
 from harness.dynamodb import dynamodb, eventually, make_table, put, wait_gone
 from harness.poll import until
 
@@ -111,3 +111,35 @@ def test_a_restore_that_cannot_go_on_ends_and_says_why(region, bucket):
     api.get_waiter("table_exists").wait(TableName="again", WaiterConfig={"Delay": 1, "MaxAttempts": WITHIN_S})
     assert api.scan(TableName="again")["Count"] == 1
     assert "again" not in [row["id"] for row in region.json("backups")]
+
+
+def check_that_backups_go_on(region, bucket, renew):
+    """`renew` hands out the key that it is given, and the bucket then refuses the old one."""
+    region.start()
+    api = dynamodb(region)
+    make_table(api, "shop")
+    put(api, "shop", "a")
+    wait_available(api, back_up(api, "shop"))
+    renew("second")
+    bucket.keys = {"second"}
+    wait_available(api, back_up(api, "shop"))
+    region.stop()
+
+
+def test_a_replaced_file_of_credentials_is_taken_without_a_restart(region, bucket, tmp_path):
+    check_that_backups_go_on(region, bucket, lambda key: write_key(tmp_path / "key", key))
+
+
+def test_the_credentials_of_a_role_are_renewed(make_region, bucket, tmp_path):
+    (tmp_path / "token").write_text(ROLE_TOKEN)
+    # Providers that come first are switched off, and the one that comes last leads to the same server on loopback.
+    variables = {
+        "AWS_WEB_IDENTITY_TOKEN_FILE": "",
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "",
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{bucket.url}/role",
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": tmp_path / "token",
+        "AWS_EC2_METADATA_SERVICE_ENDPOINT": bucket.url,
+    }
+    wrapper = ["env", *(f"{name}={value}" for name, value in variables.items())]
+    region = make_region(wrapper=wrapper, **bucket.settings(), **{"archive.s3.use_role": True})
+    check_that_backups_go_on(region, bucket, lambda key: setattr(bucket, "role_key", key))

@@ -1,10 +1,13 @@
 """An S3 server on loopback for small objects, which can be given the flaws of real ones."""
 
+import datetime
 import http.server
+import json
 import re
 import threading
 import urllib.parse
 
+ROLE_TOKEN = "example-token"
 _DATE = "Tue, 24 Nov 2026 12:00:00 GMT"
 
 
@@ -15,6 +18,7 @@ class Bucket:
         self.objects = {}
         self.keys = {"first"}
         self.has_ranges = True
+        self.role_key = "first"
         bucket = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -54,6 +58,8 @@ class Bucket:
     def answer(self, request, sent):
         """Status, body and headers."""
         url = urllib.parse.urlsplit(request.path)
+        if url.path == "/role":
+            return self._role(request)
         key = urllib.parse.unquote(url.path).removeprefix("/backups").removeprefix("/")
         signed = re.search(r"Credential=(\w+)/", request.headers.get("Authorization", ""))
         if not signed or signed.group(1) not in self.keys:
@@ -76,6 +82,14 @@ class Bucket:
             return 200, body, {}
         first, last = int(asked.group(1)), min(int(asked.group(2)), len(body) - 1)
         return 206, body[first : last + 1], {"Content-Range": f"bytes {first}-{last}/{len(body)}"}
+
+    def _role(self, request):
+        """What the agent of EKS pod identities answers: a key that is about to expire."""
+        if request.headers.get("Authorization") != ROLE_TOKEN:
+            return _failure(403, "AccessDenied")
+        expires = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=60)
+        key = {"AccessKeyId": self.role_key, "SecretAccessKey": "example", "Token": "example"}
+        return 200, json.dumps({**key, "Expiration": expires.isoformat()}).encode(), {}
 
     def _list(self, prefix):
         contents = "".join(

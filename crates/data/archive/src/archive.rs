@@ -26,7 +26,7 @@ use crate::bounds::{
     CLAIMS_MAX, CONNECT_TIMEOUT, DESCRIPTION_BYTES_MAX, REQUEST_TIMEOUT, RETRIES_MAX, RETRY_FOR,
     RETRY_PAUSE, RETRY_PAUSE_MAX,
 };
-use crate::credentials::Credentials;
+use crate::credentials::sign_with;
 use crate::description::{DataId, Description};
 use crate::error::{is_device_failure, is_not_found};
 use crate::folder::Folder;
@@ -316,7 +316,6 @@ impl Inner {
 pub(crate) fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveError> {
     // Fails only when the process has chosen already, which is as good.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let credentials = Credentials::load(config)?;
     let retry = RetryConfig {
         max_retries: RETRIES_MAX,
         retry_timeout: RETRY_FOR,
@@ -333,19 +332,14 @@ pub(crate) fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveE
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(&config.bucket)
         .with_region(&config.region)
-        .with_access_key_id(credentials.access_key_id)
-        .with_secret_access_key(credentials.secret_access_key)
         .with_client_options(client)
         .with_retry(retry)
         // One object is removed at a time, and not every server has the request for many.
         .with_disable_bulk_delete(true);
-    if let Some(token) = credentials.session_token {
-        builder = builder.with_token(token);
-    }
     if let Some(endpoint) = &config.endpoint {
         builder = builder.with_endpoint(endpoint);
     }
-    Ok(builder)
+    sign_with(builder, config)
 }
 
 #[cfg(test)]

@@ -66,6 +66,10 @@ pub struct S3Config {
     /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY` (and `AWS_SESSION_TOKEN`) are taken from the environment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_file: Option<PathBuf>,
+    /// Takes the credentials of the host's or container's IAM role instead, and renews them. Only with this does a process ask a
+    /// metadata service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub use_role: bool,
 }
 
 fn default_region() -> String {
@@ -106,6 +110,11 @@ impl S3Config {
             && let Some(why) = decide_path_refusal("credentials_file", file)
         {
             return Some(why);
+        }
+        if self.use_role && self.credentials_file.is_some() {
+            return Some(String::from(
+                "set either `credentials_file` or `use_role`, not both",
+            ));
         }
         let endpoint = self.endpoint.as_ref()?;
         decide_endpoint_refusal(endpoint, self.allow_http)

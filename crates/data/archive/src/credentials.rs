@@ -1,16 +1,21 @@
-//! The access key for S3: from the environment, or from a file. It is never logged and never shown.
+//! The access key for S3: of a role, from a file, or from the environment. It is never logged and never shown.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use async_trait::async_trait;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
+use object_store::{CredentialProvider, StaticCredentialProvider};
 
 use crate::{ArchiveError, S3Config};
 
 /// An access key.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Credentials {
-    pub(crate) access_key_id: String,
-    pub(crate) secret_access_key: String,
-    pub(crate) session_token: Option<String>,
+struct Credentials {
+    access_key_id: String,
+    secret_access_key: String,
+    session_token: Option<String>,
 }
 
 impl fmt::Debug for Credentials {
@@ -19,22 +24,111 @@ impl fmt::Debug for Credentials {
     }
 }
 
-impl Credentials {
-    /// Reads the file that the configuration names, or else the environment.
-    ///
-    /// # Errors
-    /// [`ArchiveError::Refused`] when there is no key, [`ArchiveError::Io`] when the file cannot be read.
-    pub(crate) fn load(config: &S3Config) -> Result<Credentials, ArchiveError> {
-        match &config.credentials_file {
-            Some(path) => Credentials::load_file(path),
-            None => Credentials::pick(|name| std::env::var(name).ok()).ok_or_else(|| {
-                refused(String::from(
-                    "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and no credentials_file is named",
-                ))
-            }),
+/// Variables by which platforms hand a role to a process, and what the library calls them. Others are left alone: `quorate env`
+/// sets an endpoint and a key that are not the archive's.
+const ROLE_VARIABLES: [(&str, AmazonS3ConfigKey); 8] = [
+    (
+        "AWS_WEB_IDENTITY_TOKEN_FILE",
+        AmazonS3ConfigKey::WebIdentityTokenFile,
+    ),
+    ("AWS_ROLE_ARN", AmazonS3ConfigKey::RoleArn),
+    ("AWS_ROLE_SESSION_NAME", AmazonS3ConfigKey::RoleSessionName),
+    ("AWS_ENDPOINT_URL_STS", AmazonS3ConfigKey::StsEndpoint),
+    (
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
+    ),
+    (
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+        AmazonS3ConfigKey::ContainerCredentialsFullUri,
+    ),
+    (
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+        AmazonS3ConfigKey::ContainerAuthorizationTokenFile,
+    ),
+    (
+        "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+        AmazonS3ConfigKey::MetadataEndpoint,
+    ),
+];
+
+/// Gives a client its credentials: a role where the configuration asks for one, else its file, else the environment's key.
+///
+/// # Errors
+/// [`ArchiveError::Refused`] when there is no key, [`ArchiveError::Io`] when the file cannot be read.
+pub(crate) fn sign_with(
+    builder: AmazonS3Builder,
+    config: &S3Config,
+) -> Result<AmazonS3Builder, ArchiveError> {
+    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    if config.use_role {
+        // Without a key the library chooses among its providers, which renew what they get.
+        let set = ROLE_VARIABLES
+            .into_iter()
+            .filter_map(|(name, key)| Some((key, variable(name)?)));
+        return Ok(set.fold(builder, |builder, (key, value)| {
+            builder.with_config(key, value)
+        }));
+    }
+    if let Some(path) = &config.credentials_file {
+        let file = CredentialsFile {
+            last: Mutex::new(Arc::new(Credentials::load_file(path)?.into())),
+            path: path.clone(),
+        };
+        return Ok(builder.with_credentials(Arc::new(file)));
+    }
+    let key = Credentials::pick(variable).ok_or_else(|| {
+        refused(String::from(
+            "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and neither credentials_file nor use_role is configured",
+        ))
+    })?;
+    Ok(
+        builder.with_credentials(Arc::new(StaticCredentialProvider::new(
+            AwsCredential::from(key),
+        ))),
+    )
+}
+
+/// A file that is read for each request, so that its owner can renew the key.
+struct CredentialsFile {
+    path: PathBuf,
+    /// Serves while the file is being replaced.
+    last: Mutex<Arc<AwsCredential>>,
+}
+
+impl fmt::Debug for CredentialsFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "CredentialsFile({})", self.path.display())
+    }
+}
+
+#[async_trait]
+impl CredentialProvider for CredentialsFile {
+    type Credential = AwsCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+        let path = self.path.clone();
+        let read = tokio::task::spawn_blocking(move || Credentials::load_file(&path)).await?;
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        match read {
+            Ok(key) => *last = Arc::new(key.into()),
+            Err(error) => tracing::warn!(%error, "the last key for the archive is used again"),
+        }
+        Ok(last.clone())
+    }
+}
+
+impl From<Credentials> for AwsCredential {
+    fn from(key: Credentials) -> AwsCredential {
+        AwsCredential {
+            key_id: key.access_key_id,
+            secret_key: key.secret_access_key,
+            token: key.session_token,
         }
     }
+}
 
+impl Credentials {
     fn load_file(path: &Path) -> Result<Credentials, ArchiveError> {
         let text = std::fs::read_to_string(path)
             .map_err(ArchiveError::io(format!("reading {}", path.display())))?;

@@ -54,6 +54,7 @@ fn open(address: &str, bucket: &str, folder: &Path) -> Archive {
         allow_http: true,
         prefix: Some(name("quorate/east")),
         credentials_file: Some(credentials),
+        use_role: false,
     });
     Archive::open(&config).unwrap()
 }
