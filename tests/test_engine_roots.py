@@ -3,6 +3,8 @@
 import datetime
 import os
 import re
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -188,3 +190,41 @@ def test_a_database_waits_for_a_version_that_is_gone(make_region, version):
     assert "quorate engine add postgres:17" in rds.wait_event("kept", "does not start")
     region.run("engine", "add", "--root", roots.trixie())
     kept.wait("select count(*) from noted", 0, within=60)
+
+
+def link_or_copy(source, target):
+    """Files of the copy may be replaced, but not written to."""
+    if subprocess.run(["cp", "-al", source, target], capture_output=True, check=False).returncode != 0:
+        shutil.rmtree(target, ignore_errors=True)
+        subprocess.run(["cp", "-a", source, target], check=True)
+
+
+def test_data_moves_to_another_c_library_without_a_complaint(make_region, version):
+    """As by a minor upgrade to an image of the next release of Debian."""
+    region = make_region()
+    root = region.folder / "root"
+    link_or_copy(roots.trixie(), root)
+    region.run("engine", "add", "--root", root)
+    region.start()
+    rds = Rds(region)
+    moved = Database(region, rds.create("moved", EngineVersion=version, BackupRetentionPeriod=0))
+    moved.ask("create collation own (locale = 'de_DE.UTF-8')")
+    library = "select pg_database_collation_actual_version(oid) from pg_database where datname = 'shop'"
+    before = moved.one(library)
+    region.stop()
+    for name in ("ld-linux-*", "libc.so.6", "libm.so.6", "libresolv.so.2"):
+        for file in roots.made("sid").glob(f"usr/lib/*-linux-gnu/{name}"):
+            target = root / file.relative_to(roots.made("sid"))
+            target.unlink()
+            shutil.copy2(file, target)
+    region.start()
+    moved.serves(within=60)
+    assert moved.one(library) != before, "both roots have the same C library: nothing is shown by this test"
+    moved.wait(f"select datcollversion = ({library}) from pg_database where datname = 'shop'", True)
+    moved.ask("create database after")
+    with moved.connect() as connection:
+        warnings = []
+        connection.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+        connection.execute("""select 'a' < 'B' collate own, 'a' < 'B' collate "es_ES" """)
+        assert warnings == []
+    region.stop()

@@ -118,13 +118,37 @@ fn unpack(packed: &[u8], to: &Path) -> io::Result<()> {
     fs::File::open(to)?.sync_all()
 }
 
-/// SQL that gives a database a collation for each of them, as `initdb` does for those of the host. Can be run again at any time.
-pub(super) fn collations() -> String {
-    let names: Vec<&str> = ORDERS
+fn names() -> Vec<&'static str> {
+    ORDERS
         .iter()
         .flat_map(|(_, locales)| *locales)
         .copied()
-        .collect();
+        .collect()
+}
+
+/// The version of the server's C library, which PostgreSQL takes for that of the order of text.
+pub(super) const LIBRARY_VERSION: &str = "SELECT pg_database_collation_actual_version(oid)
+     FROM pg_database WHERE datname = current_database()";
+
+/// SQL that records the server's C library for the database that it runs in, and for that database's collations.
+///
+/// Another C library sorts by our locales as the one before did, and PostgreSQL cannot know: it would warn each connection, and
+/// refuse to copy a template. Other locales and ICU keep their warnings, as their order may have changed. The rows are changed
+/// directly, because `ALTER COLLATION` would run users' event triggers.
+pub(super) fn refresh_versions() -> String {
+    let ours = format!("'^({})[.]utf-?8$'", names().join("|"));
+    format!(
+        "UPDATE pg_catalog.pg_database SET datcollversion = pg_database_collation_actual_version(oid)
+          WHERE CASE WHEN datname = current_database() AND datlocprovider = 'c' AND datcollate ~* {ours}
+                     THEN datcollversion <> pg_database_collation_actual_version(oid) END;
+         UPDATE pg_catalog.pg_collation SET collversion = pg_collation_actual_version(oid)
+          WHERE CASE WHEN collprovider = 'c' AND collcollate ~* {ours}
+                     THEN collversion <> pg_collation_actual_version(oid) END;"
+    )
+}
+
+/// SQL that gives a database a collation for each of them, as `initdb` does for those of the host. Can be run again at any time.
+pub(super) fn collations() -> String {
     format!(
         "DO $do$ DECLARE locale text; name text; BEGIN
              FOREACH locale IN ARRAY string_to_array('{}', ',') LOOP
@@ -135,7 +159,7 @@ pub(super) fn collations() -> String {
                  END LOOP;
              END LOOP;
          END $do$;",
-        names.join(",")
+        names().join(",")
     )
 }
 

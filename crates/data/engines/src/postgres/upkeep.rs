@@ -1,8 +1,8 @@
 //! What this version gives a server and every database of it, or takes away, each time that the server begins to take writes.
 //!
 //! Users dump databases with all that is in them, so nothing of this program's may be there that `pg_dump` would write down.
-//! Which version of this was carried out is a comment on the administrator's database: it comes along with copies and
-//! promotions, and starts for which there is nothing to do ask for nothing else.
+//! Which version of this was carried out, and with which C library, is a comment on the administrator's database: it
+//! comes along with copies and promotions, and starts for which there is nothing to do ask for nothing else.
 //!
 //! All of it can be run again at any time.
 
@@ -76,10 +76,14 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
     } else {
         CANCELS_ARE_FORBIDDEN
     };
-    let collations = if locales::are_used(&server.paths().data()) {
-        locales::collations()
+    let admin = server.admin().await?;
+    let (collations, library) = if locales::are_used(&server.paths().data()) {
+        (
+            locales::collations() + &locales::refresh_versions(),
+            library_version(&admin).await?,
+        )
     } else {
-        String::new()
+        (String::new(), String::new())
     };
     let sql = format!(
         "{}{cancels}{collations}{in_each_database}",
@@ -93,8 +97,10 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
          GRANT rds_replication TO rds_superuser WITH ADMIN OPTION",
         SETTINGS.join(", ")
     );
-    let version = format!("as of {:016x}", fnv1a(format!("{grants};{sql}").as_bytes()));
-    let admin = server.admin().await?;
+    let version = format!(
+        "as of {:016x}",
+        fnv1a(format!("{grants};{sql}{library}").as_bytes())
+    );
     if said_version(&admin).await?.as_deref() == Some(version.as_str()) {
         return Ok(());
     }
@@ -121,6 +127,16 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
         run(&admin, "record the server's update level", &note).await?;
     }
     Ok(())
+}
+
+async fn library_version(admin: &Client) -> Result<String, EngineError> {
+    let doing = || EngineError::sql("query the version of the C library");
+    let row = admin
+        .query_one(locales::LIBRARY_VERSION, &[])
+        .await
+        .map_err(doing())?;
+    let version: Option<String> = row.try_get(0).map_err(doing())?;
+    Ok(version.unwrap_or_default())
 }
 
 async fn said_version(admin: &Client) -> Result<Option<String>, EngineError> {
