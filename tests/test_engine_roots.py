@@ -64,6 +64,21 @@ def test_an_instance_runs_the_version_that_was_added(region, rds, orders, versio
     assert "commit_guard" in orders.one("select setting from pg_settings where name = 'shared_preload_libraries'")
 
 
+def test_time_zones_that_the_root_lacks_are_there(orders):
+    """JDBC sends its machine's zone at each login."""
+    assert not (roots.trixie() / "usr/share/zoneinfo/US").exists(), "the root has them: nothing is shown by this test"
+    noon = "select '2026-07-01 12:00+00'::timestamptz::text"
+    for zone, shown in {
+        "US/Eastern": "08:00:00-04",
+        "Asia/Calcutta": "17:30:00+05:30",
+        "Europe/Kiev": "15:00:00+03",
+        "America/Argentina/ComodRivadavia": "09:00:00-03",
+        "Asia/Seoul": "21:00:00+09",
+    }.items():
+        assert orders.one(noon, options=f"-c timezone={zone}") == f"2026-07-01 {shown}"
+    assert orders.one("select count(*) from pg_timezone_names where name in ('US/Pacific', 'Europe/Berlin')") == 2
+
+
 def test_its_standby_takes_over_when_the_zone_of_its_primary_dies(region, orders):
     primary, standby = wait_in_sync(region, "orders")
     with Ledger(orders) as ledger:
@@ -170,6 +185,7 @@ def test_an_ordinary_user_runs_them_too(make_region, version):
     rds = Rds(region)
     plain = Database(region, rds.create("plain", EngineVersion=version))
     assert plain.one("show server_version").split()[0] == version
+    assert plain.one("show timezone", options="-c timezone=US/Eastern") == "US/Eastern"
     rds.wait("plain", lambda found: found.get("LatestRestorableTime"), "there is a backup")
     region.stop()
 

@@ -32,6 +32,7 @@ pub mod sentinel;
 mod settings;
 mod strays;
 mod version_text;
+mod zone_names;
 
 pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
 pub use cgroup::Limits;

@@ -1,6 +1,7 @@
 //! Names of time zones, as in `Europe/Berlin`: MariaDB has tables for them, and nothing in them at first.
 //!
-//! What they hold comes from this host's time zone database. Followers get it as they get everything else.
+//! What they hold comes from this host's time zone database, with the names that it lacks (`zone_names`). Followers
+//! get it as they get everything else.
 
 use std::collections::HashMap;
 
@@ -10,6 +11,7 @@ use jiff::tz::{self, Dst, Offset};
 use super::admin::literal;
 use super::running::RunningMysql;
 use crate::error::EngineError;
+use crate::zone_names::{ZoneSource, missing_zones};
 
 /// The server computes with seconds that fit into 32 bits.
 const SECONDS_MAX: i64 = i32::MAX as i64;
@@ -69,9 +71,15 @@ impl Tables {
         let mut names: Vec<String> = tz::db().available().map(|name| name.to_string()).collect();
         names.retain(|name| !COPIES.iter().any(|copy| name.starts_with(copy)));
         names.sort();
-        for name in names {
-            match tz::db().get(&name) {
-                Ok(zone) => tables.add(&name, &zone)?,
+        let missing = missing_zones(|name| names.iter().any(|own| own.eq_ignore_ascii_case(name)));
+        let missing = missing.into_iter().map(|(name, source)| match source {
+            ZoneSource::Alias(other) => (name, tz::db().get(other)),
+            ZoneSource::Bundled(rules) => (name, tz::TimeZone::tzif(name, rules)),
+        });
+        let own = names.iter().map(|name| (name.as_str(), tz::db().get(name)));
+        for (name, zone) in own.chain(missing) {
+            match zone {
+                Ok(zone) => tables.add(name, &zone)?,
                 Err(error) => tracing::debug!(name, %error, "a time zone cannot be read"),
             }
         }

@@ -11,8 +11,8 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{chdir, getegid, geteuid, pivot_root};
 
-use super::accounts;
-use super::skeleton::{Shown, Skeleton, bind, during, seal};
+use super::skeleton::{Shown, Skeleton, bind, during, make_place, seal};
+use super::{accounts, time_zones};
 
 /// What every program finds at the same path as outside.
 const ALWAYS: [&str; 4] = ["/dev", "/proc", "/sys", "/tmp"];
@@ -20,7 +20,7 @@ const ALWAYS: [&str; 4] = ["/dev", "/proc", "/sys", "/tmp"];
 const NAMES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
 /// Files that are made for the tree lie in this folder of it.
 const MADE: &str = ".quorate";
-/// The tree in memory holds nothing but folders, links and two short files.
+/// The tree in memory holds nothing but folders, links and short files.
 const TREE: &str = "mode=755,size=4m";
 
 /// The root of the host's own file system.
@@ -78,14 +78,20 @@ pub(crate) fn enter(view: &View, account: Option<u32>) -> io::Result<()> {
     mount(Some("quorate"), base, Some("tmpfs"), flags, Some(TREE))
         .map_err(|e| during("mount a file system in memory over", base)(e.into()))?;
     let made = base.join(MADE);
-    fs::create_dir(&made)?;
+    make_place(&made, true)?;
     let uids: Vec<u32> = [own.as_raw()].into_iter().chain(account).collect();
     accounts::write(&image.0, &made, &uids)?;
     let skeleton = Skeleton {
         base,
         image: &image.0,
     };
-    skeleton.build(&all_shown(view, &made))?;
+    let zones = time_zones::complete(&image.0, &made, &Path::new(HOST).join(MADE))?;
+    let mut shown = all_shown(view, &made);
+    shown.extend(zones.clone());
+    skeleton.build(&shown)?;
+    if let Some(zones) = zones {
+        seal(&base.join(zones.at))?;
+    }
     if let Some(beside) = &view.beside {
         let at = beside.at.strip_prefix(HOST).unwrap_or(&beside.at);
         seal(&base.join(at))?;

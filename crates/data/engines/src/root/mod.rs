@@ -21,6 +21,7 @@ mod processor;
 mod repair;
 mod skeleton;
 mod store;
+mod time_zones;
 
 pub use engine_root::EngineRoot;
 pub(crate) use enter::{Beside, View, enter};

@@ -118,7 +118,7 @@ impl Skeleton<'_> {
 }
 
 /// Makes an empty folder or file, with the folders above it. Everybody may pass, whatever this process' umask.
-fn make_place(place: &Path, is_folder: bool) -> io::Result<()> {
+pub(super) fn make_place(place: &Path, is_folder: bool) -> io::Result<()> {
     let above = place.parent().unwrap_or(place);
     if !above.is_dir() {
         make_place(above, true)?;

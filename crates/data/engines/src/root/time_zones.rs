@@ -1,0 +1,84 @@
+//! Completes the time zones that an engine in a root sees.
+//!
+//! ```text
+//!   MADE/zoneinfo-of-root/    the root's own folder, mounted
+//!   MADE/zoneinfo/            links into that, and the missing zones; the engine sees it as /usr/share/zoneinfo
+//! ```
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+
+use super::skeleton::{Shown, bind, during, make_place, seal};
+use crate::zone_names::{ZoneSource, missing_zones};
+
+const ZONES: &str = "usr/share/zoneinfo";
+const OF_ROOT: &str = "zoneinfo-of-root";
+
+/// Makes the complete folder in `made`, which the engine sees as `made_inside`. None where the image lacks no zone, or has no
+/// such folder: its engine then brings its own zones, or needs none.
+pub(super) fn complete(image: &Path, made: &Path, made_inside: &Path) -> io::Result<Option<Shown>> {
+    let mut way = Path::new(ZONES)
+        .ancestors()
+        .filter(|at| *at != Path::new(""));
+    if !way.all(|at| fs::symlink_metadata(image.join(at)).is_ok_and(|found| found.is_dir())) {
+        return Ok(None);
+    }
+    let own = image.join(ZONES);
+    let mut missing = missing_zones(|name| fs::symlink_metadata(own.join(name)).is_ok());
+    // A root whose packages were only unpacked has a link to nothing here, at which PostgreSQL fails to list the zones.
+    if own.join("localtime").is_symlink()
+        && fs::symlink_metadata(image.join("etc/localtime")).is_err()
+    {
+        missing.push(("localtime", ZoneSource::Alias("Etc/UTC")));
+    }
+    if missing.is_empty() {
+        return Ok(None);
+    }
+    let (mounted, zones) = (made.join(OF_ROOT), made.join("zoneinfo"));
+    make_place(&mounted, true)?;
+    bind(&own, &mounted)?;
+    seal(&mounted)?;
+    let inside = made_inside.join(OF_ROOT);
+    let names: Vec<&Path> = missing.iter().map(|(name, _)| Path::new(name)).collect();
+    link_folder(&own, &zones, &inside, Path::new(""), &names)?;
+    for (name, source) in missing {
+        let file = zones.join(name);
+        make_place(&file, false)?;
+        let added = match source {
+            ZoneSource::Alias(other) => {
+                fs::remove_file(&file).and_then(|()| symlink(inside.join(other), &file))
+            }
+            ZoneSource::Bundled(rules) => fs::write(&file, rules),
+        };
+        added.map_err(during("add the time zone", Path::new(name)))?;
+    }
+    Ok(Some(Shown {
+        at: ZONES.into(),
+        source: zones,
+        is_folder: true,
+    }))
+}
+
+/// Links each entry of one folder below `own` into `zones`. No link is made on the way to a missing zone, so nothing is written
+/// through one.
+fn link_folder(
+    own: &Path,
+    zones: &Path,
+    inside: &Path,
+    folder: &Path,
+    missing: &[&Path],
+) -> io::Result<()> {
+    make_place(&zones.join(folder), true)?;
+    for entry in fs::read_dir(own.join(folder))? {
+        let entry = entry?;
+        let at = folder.join(entry.file_name());
+        if !missing.iter().any(|name| name.starts_with(&at)) {
+            symlink(inside.join(&at), zones.join(&at))?;
+        } else if entry.file_type()?.is_dir() {
+            link_folder(own, zones, inside, &at, missing)?;
+        }
+    }
+    Ok(())
+}
