@@ -1,11 +1,12 @@
 """Which program a request gets when the hosts lack the version that it names, and what its owner is told."""
 
+import re
 from pathlib import Path
 
 import pytest
 from harness import host_upgrade
-from harness.aws import Rds
-from harness.mysql import MysqlClusters
+from harness.aws import Rds, error_of
+from harness.mysql import MysqlClusters, OwnMysqlClusters
 from harness.poll import until
 
 MYSQL_SAYS = "mysqld  Ver 8.0.33 for Linux on x86_64 (Source distribution)"
@@ -61,3 +62,30 @@ def test_a_postgresql_without_modules_is_not_the_default_and_says_what_it_lacks(
     assert rds.ask_create("plain")["EngineVersion"] == default["EngineVersion"] != "99.1"
     assert rds.ask_create("later", EngineVersion="99")["EngineVersion"] == "99.1"
     assert "event triggers" in rds.wait_event("later", "PostgreSQL 99.1 runs without Quorate's modules")
+
+
+def test_iam_login_is_refused_for_a_mysql_that_cannot_load_the_plugin(with_mysql):
+    """A request that names no version of that MySQL goes to MariaDB, which can."""
+    asked = {"Engine": "mysql", "EnableIAMDatabaseAuthentication": True}
+    code, _, message = error_of(with_mysql.ask_create, identifier="tokens", EngineVersion="8.0.33", **asked)
+    assert code == "InvalidParameterCombination" and "MySQL 8.0.33 runs without AWSAuthenticationPlugin" in message
+    with_mysql.ask_create("tokens", EngineVersion="8.0.42", **asked)
+    with_mysql.wait_event("tokens", "stands in for MySQL")
+    with_mysql.ask_delete("tokens")
+
+
+def test_a_cluster_is_told_of_a_plugin_that_the_roots_c_library_cannot_load(make_region):
+    """As with a Quorate that was built on a newer system than the image: here the plugin needs a glibc that nobody has."""
+    region = make_region()
+    program = bytearray(region.binary.read_bytes())
+    for name in re.finditer(b"builtin_innobase_plugin\0", program):
+        if (at := program.find(b"\0GLIBC_2.", name.end(), name.end() + 1000)) > 0:
+            program[at + len(b"\0GLIBC_")] = ord("9")
+    region.binary = region.folder / "quorate"
+    region.binary.write_bytes(program)
+    region.binary.chmod(0o755)
+    region.start()
+    clusters = OwnMysqlClusters(region)
+    clusters.create("limited", members=0)
+    (told,) = (event for event in clusters.events("limited") if "runs without" in event)
+    assert "information_schema.replica_host_status" in told and "GLIBC_9." in told

@@ -86,7 +86,8 @@ fn compile(definitions: &[String], source: &Path, module: &Path) -> bool {
     let mut words = compiler.split_whitespace();
     let built = Command::new(words.next().unwrap_or_default())
         .args(words)
-        .args(["-shared", "-fPIC", "-O2", "-s"])
+        // For C23, which newer compilers assume, glibc has other symbols of sscanf and strtoul, which older roots lack.
+        .args(["-std=gnu17", "-shared", "-fPIC", "-O2", "-s"])
         .args(definitions)
         .arg("-o")
         .arg(module)

@@ -144,6 +144,18 @@ impl PostgresInstall {
         self.asks_directories
     }
 
+    /// Why users cannot come in with tokens; none where they can.
+    #[must_use]
+    pub fn lacks_tokens(&self) -> Option<String> {
+        (!self.asks_directories).then(|| {
+            format!(
+                "PostgreSQL {} was built without LDAP, which it needs to verify tokens. Install a build with LDAP, such as \
+                 Debian's.",
+                self.version
+            )
+        })
+    }
+
     /// The installation's version.
     #[must_use]
     pub fn version(&self) -> EngineVersion {

@@ -276,12 +276,26 @@ Plugin _mysql_plugin_declarations_[] = {
 int _mysql_plugin_interface_version_ = 0x010b;
 int _mysql_sizeof_struct_st_plugin_ = sizeof(Plugin);
 
+/* Reads a number and the dot after it. With _GNU_SOURCE, sscanf and strtol of glibc 2.38 are symbols that older roots lack. */
+static int next_number(const char **text)
+{
+	int number = 0;
+
+	while (**text >= '0' && **text <= '9')
+		number = number * 10 + *(*text)++ - '0';
+	if (**text == '.')
+		++*text;
+	return number;
+}
+
 /* Runs when the plugin is loaded, before the server reads its declarations. */
 __attribute__((constructor)) static void fit_to_server(void)
 {
-	int major = 0, minor = 0, patch = 0;
+	const char *text = server_version;
+	int major = next_number(&text);
+	int minor = next_number(&text);
+	int patch = next_number(&text);
 
-	sscanf(server_version, "%d.%d.%d", &major, &minor, &patch);
 	interface = (major * 10000 + minor * 100 + patch) << 8;
 }
 

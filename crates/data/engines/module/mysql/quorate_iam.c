@@ -3,7 +3,7 @@
  * CREATE USER jane IDENTIFIED WITH AWSAuthenticationPlugin AS 'RDS'.
  *
  * Clients send the token as it is, so none is asked for without TLS. What is used of the server was held against the programs of
- * 8.4 and 9.7. A node looks for its names in each program before it gives it the plugin (`mysql/plugin.rs`).
+ * 8.0, 8.4 and 9.7. A node looks for its names in each program before it gives it the plugin (`mysql/plugin.rs`).
  */
 typedef struct THD THD;
 
@@ -71,11 +71,12 @@ typedef struct
 	void *compare;
 } Authentication;
 
-/* Of whom it comes, and by which way. */
+/* Of whom it comes, and by which way. A program has one of the two weak functions: its compiler has inlined the other. */
 typedef struct Protocol Protocol;
 typedef struct Vio Vio;
 extern THD *current_thd(void) __asm__("_Z19thd_get_current_thdv");
-extern Protocol *protocol_of(THD *thd) __asm__("_ZN3THD20get_protocol_classicEv");
+extern Protocol *protocol_of(THD *thd) __asm__("_ZN3THD20get_protocol_classicEv") __attribute__((weak));
+extern int type_of_session(const THD *thd) __asm__("_ZNK3THD12get_vio_typeEv") __attribute__((weak));
 extern Vio *vio_of(Protocol *protocol) __asm__("_ZN16Protocol_classic7get_vioEv");
 extern int type_of(const Vio *vio) __asm__("_Z8vio_typePK3Vio");
 extern _Bool is_secure(int type) __asm__("_Z19is_secure_transporti");
@@ -89,7 +90,11 @@ static void *plugin;
 
 static int is_encrypted(void)
 {
-	return is_secure(type_of(vio_of(protocol_of(current_thd()))));
+	THD *thd = current_thd();
+
+	if (protocol_of)
+		return is_secure(type_of(vio_of(protocol_of(thd))));
+	return type_of_session && is_secure(type_of_session(thd));
 }
 
 static int authenticate(Channel *channel, User *user)

@@ -41,7 +41,11 @@ enum Trial {
         option: &'static str,
     },
     /// The server checks by itself how a plugin is laid out, and has all that this one uses, by these names.
-    Names(&'static [&'static [u8]]),
+    Names {
+        all: &'static [&'static [u8]],
+        /// Where there are any, one of these is enough.
+        one_of: &'static [&'static [u8]],
+    },
 }
 
 /// Also has a function (`first_statements`).
@@ -60,15 +64,18 @@ static AURORA: Plugin = Plugin {
 };
 static AURORA_OF_MYSQL: Plugin = Plugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_aurora.so")),
-    trial: Trial::Names(&[
-        b"_Z25schema_table_store_recordP3THDP5TABLE\0",
-        b"_ZN15Field_varstring5storeEPKcmPK12CHARSET_INFO\0",
-        b"_ZN33Field_temporal_with_date_and_time15store_timestampEPK10my_timeval\0",
-        b"_ZN5Field8set_nullEl\0",
-        b"builtin_innobase_plugin\0",
-        b"system_charset_info\0",
-        b"server_version\0",
-    ]),
+    trial: Trial::Names {
+        all: &[
+            b"_Z25schema_table_store_recordP3THDP5TABLE\0",
+            b"_ZN15Field_varstring5storeEPKcmPK12CHARSET_INFO\0",
+            b"_ZN33Field_temporal_with_date_and_time15store_timestampEPK10my_timeval\0",
+            b"_ZN5Field8set_nullEl\0",
+            b"builtin_innobase_plugin\0",
+            b"system_charset_info\0",
+            b"server_version\0",
+        ],
+        one_of: &[],
+    },
     ..AURORA
 };
 static TOKENS: Plugin = Plugin {
@@ -83,14 +90,19 @@ static TOKENS: Plugin = Plugin {
 };
 static TOKENS_OF_MYSQL: Plugin = Plugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_iam.so")),
-    trial: Trial::Names(&[
-        b"_Z19thd_get_current_thdv\0",
-        b"_ZN3THD20get_protocol_classicEv\0",
-        b"_ZN16Protocol_classic7get_vioEv\0",
-        b"_Z8vio_typePK3Vio\0",
-        b"_Z19is_secure_transporti\0",
-        b"_Z21my_plugin_log_messagePPv16plugin_log_levelPKcz\0",
-    ]),
+    trial: Trial::Names {
+        all: &[
+            b"_Z19thd_get_current_thdv\0",
+            b"_ZN16Protocol_classic7get_vioEv\0",
+            b"_Z8vio_typePK3Vio\0",
+            b"_Z19is_secure_transporti\0",
+            b"_Z21my_plugin_log_messagePPv16plugin_log_levelPKcz\0",
+        ],
+        one_of: &[
+            b"_ZN3THD20get_protocol_classicEv\0",
+            b"_ZNK3THD12get_vio_typeEv\0",
+        ],
+    },
     ..TOKENS
 };
 
@@ -140,16 +152,93 @@ impl Plugins {
     }
 }
 
-/// Why users of a server cannot come in with tokens; none where they can.
+/// Why users of a server cannot come in with tokens; none where they can. Runs the server's loader, but starts no server.
 #[must_use]
-pub fn lacks_tokens(flavour: Flavour) -> Option<&'static str> {
-    let built = match flavour {
-        Flavour::Mariadb => TOKENS.built,
-        Flavour::Mysql => TOKENS_OF_MYSQL.built,
+pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
+    let plugin = match host.install.flavour {
+        Flavour::Mariadb => &TOKENS,
+        Flavour::Mysql => &TOKENS_OF_MYSQL,
     };
-    built.is_empty().then_some(
-        "Quorate was built without a C compiler, and has no plugin for this engine. Build it where `cc` is installed.",
-    )
+    plugin.check(host).err().map(|why| plugin.told(host, &why))
+}
+
+impl MysqlHost {
+    /// Why members of clusters lack what Aurora's drivers ask for; none where they have it. As [`lacks_tokens`], it starts no
+    /// server.
+    #[must_use]
+    pub fn lacks_aurora_tables(&self) -> Option<String> {
+        let plugin = match self.install.flavour {
+            Flavour::Mariadb => &AURORA,
+            Flavour::Mysql if self.install.version >= AURORA_SINCE => &AURORA_OF_MYSQL,
+            Flavour::Mysql => {
+                return Some(AURORA.told(self, &format!("they need MySQL {AURORA_SINCE}")));
+            }
+        };
+        plugin.check(self).err().map(|why| plugin.told(self, &why))
+    }
+}
+
+impl Plugin {
+    /// Checks all that can be seen without a server.
+    fn check(&self, host: &MysqlHost) -> Result<(), String> {
+        if self.built.is_empty() {
+            return Err(String::from(
+                "Quorate was built without a C compiler. Build it where `cc` is installed",
+            ));
+        }
+        if let Trial::Names { all, one_of } = self.trial {
+            let program = read_server(host)?;
+            all.iter().try_for_each(|name| has_name(&program, name))?;
+            let found = one_of.iter().map(|name| has_name(&program, name));
+            found.reduce(Result::or).unwrap_or(Ok(()))?;
+        }
+        let file = host
+            .modules
+            .join(format!("trial-{:08x}-{}", rand::random::<u32>(), self.name));
+        let tried = || {
+            make_folder(&host.modules)?;
+            write_file(&file, self.built)?;
+            let unmet = unmet_need(host, &file);
+            fs::remove_file(&file).and(unmet)
+        };
+        match tried().map_err(|e| format!("{}: {e}", file.display()))? {
+            Some(need) => Err(format!("its libraries cannot load the plugin: {need}")),
+            None => Ok(()),
+        }
+    }
+
+    fn told(&self, host: &MysqlHost, why: &str) -> String {
+        format!(
+            "{} {} runs without {}: {why}.",
+            host.install.flavour, host.install.version, self.loss
+        )
+    }
+}
+
+/// What the server's loader misses for a plugin, as `ldd` would say it: the server's C library may be older than ours. A server
+/// that is given such a plugin starts without it.
+fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
+    let (install, plugin) = (&host.install, plugin.to_string_lossy());
+    let (preload, server) = (
+        format!("LD_PRELOAD={plugin}"),
+        install.server.to_string_lossy(),
+    );
+    // The options are for a loader that does not trace, and runs the program.
+    let args = [
+        "LD_TRACE_LOADED_OBJECTS=1",
+        &preload,
+        &server,
+        "--no-defaults",
+        "--version",
+    ];
+    let said = install
+        .place
+        .command(Path::new("/usr/bin/env"), &args, &[&host.modules])
+        .output()?;
+    let said = String::from_utf8_lossy(&[said.stdout, said.stderr].concat()).into_owned();
+    let end = format!(" (required by {plugin})");
+    let unmet = said.lines().find_map(|line| line.strip_suffix(&end));
+    Ok(unmet.map(|line| line.rsplit(": ").next().unwrap_or(line).to_owned()))
 }
 
 /// One trial at a time: servers that start together want the same folder.
@@ -212,9 +301,7 @@ async fn provide_one(host: &MysqlHost, paths: &MysqlPaths, alone: Plugins) -> bo
 }
 
 async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result<(), String> {
-    if plugins.all().any(|plugin| plugin.built.is_empty()) {
-        return Err(String::from("this program was built without a C compiler"));
-    }
+    plugins.all().try_for_each(|plugin| plugin.check(host))?;
     let trial = trial_of(plugins);
     let failed = |e: io::Error| format!("{}: {e}", trial.display());
     fill(host, &trial, plugins).map_err(failed)?;
@@ -224,7 +311,7 @@ async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result
                 let answered = answers(host, paths, &trial, (plugin.name, question, option)).await;
                 answered.map_err(|e| e.to_string())
             }
-            Trial::Names(names) => has_names(host, names),
+            Trial::Names { .. } => Ok(()),
         };
         if fits.is_err() {
             fs::remove_dir_all(&trial).map_err(failed)?;
@@ -272,18 +359,24 @@ fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
 
 /// Whether the server's program has these names.
 pub(super) fn has_names(host: &MysqlHost, names: &[&[u8]]) -> Result<(), String> {
+    let program = read_server(host)?;
+    names.iter().try_for_each(|name| has_name(&program, name))
+}
+
+fn read_server(host: &MysqlHost) -> Result<Vec<u8>, String> {
     let program = host.install.place.read(&host.install.server);
-    let program = program.map_err(|e| e.to_string())?;
-    let mut missing = names
-        .iter()
-        .filter(|name| memchr::memmem::find(&program, name).is_none());
-    missing.next().map_or(Ok(()), |name| {
-        let name = String::from_utf8_lossy(name);
-        Err(format!(
-            "its program has no {}",
-            name.trim_end_matches('\0')
-        ))
-    })
+    program.map_err(|e| e.to_string())
+}
+
+fn has_name(program: &[u8], name: &[u8]) -> Result<(), String> {
+    if memchr::memmem::find(program, name).is_some() {
+        return Ok(());
+    }
+    let name = String::from_utf8_lossy(name);
+    Err(format!(
+        "its program has no {}",
+        name.trim_end_matches('\0')
+    ))
 }
 
 /// Has the server's program answer a question over a folder without data.

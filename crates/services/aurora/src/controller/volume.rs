@@ -39,11 +39,16 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
         &cluster.settings.engine_version,
         cluster.settings.version_told(),
     );
-    let told = notice
-        .as_deref()
-        .map(|notice| Told::cluster(notice, EventCategory::Notification));
+    let notices = [
+        notice.as_deref(),
+        world.without_aurora_tables(&cluster.settings.engine_version),
+    ];
+    let told = notices.into_iter().flatten();
+    let told: Vec<Told<'_>> = told
+        .map(|notice| Told::cluster(notice, EventCategory::Notification))
+        .collect();
     Some(Plan {
-        txn: tell(world, &stored.id, txn, told.as_slice()),
+        txn: tell(world, &stored.id, txn, &told),
         what: format!("cluster {}: volume placed", stored.id),
     })
 }

@@ -10,7 +10,7 @@ use quorate_archive::Archive;
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Lease, Txn};
 use quorate_engines::guard::GuardProgram;
-use quorate_engines::mysql::{MysqlInstall, lacks_tokens};
+use quorate_engines::mysql::{MysqlHost, MysqlInstall, lacks_tokens};
 use quorate_engines::{EngineAccount, EngineError, PostgresInstall, SettingContext, SettingType};
 use quorate_region::EngineIssuer;
 
@@ -136,12 +136,17 @@ impl AgentHost {
     /// As the catalog.
     pub(crate) async fn register(&self) -> Result<(), CatalogError> {
         let installs = self.installs();
+        let (without_tokens, without_aurora_tables) = self.lacks_of_mysql(&installs).await;
         let host = Host {
             engines: installs.versions(),
             volumes_refused: volumes_refused(),
             reads_packs: true,
             missing_libraries: installs.missing_libraries(),
-            without_tokens: installs.without_tokens(),
+            without_tokens: installs
+                .postgres_without_tokens()
+                .chain(without_tokens)
+                .collect(),
+            without_aurora_tables,
         };
         let mut txn = Txn::new().put(self.config.node.as_str(), &host);
         for install in &installs.mysql {
@@ -162,6 +167,29 @@ impl AgentHost {
             }
         }
         self.catalog.commit(txn).await.map(|_| ())
+    }
+
+    /// Why servers cannot load the plugin for tokens, and the one for Aurora's drivers: each by version.
+    async fn lacks_of_mysql(
+        &self,
+        installs: &Installs,
+    ) -> (BTreeMap<String, String>, BTreeMap<String, String>) {
+        let hosts: Vec<MysqlHost> = installs
+            .mysql
+            .iter()
+            .map(|install| self.mysql_host(install))
+            .collect();
+        let checked = tokio::task::spawn_blocking(move || {
+            let by_version = |lacks: fn(&MysqlHost) -> Option<String>| {
+                let of = |host: &MysqlHost| Some((host.install.version.to_string(), lacks(host)?));
+                hosts.iter().filter_map(of).collect()
+            };
+            (
+                by_version(lacks_tokens),
+                by_version(MysqlHost::lacks_aurora_tables),
+            )
+        });
+        checked.await.expect("checking a plugin does not panic")
     }
 }
 
@@ -184,22 +212,10 @@ impl Installs {
         self.postgres.iter().map(missing).collect()
     }
 
-    /// The versions whose servers cannot ask about tokens, with the reason.
-    fn without_tokens(&self) -> BTreeMap<String, String> {
-        let postgres = self.postgres.iter().filter(|i| !i.asks_directories());
-        let postgres = postgres.map(|install| {
-            let version = install.version();
-            let why = format!(
-                "PostgreSQL {version} was built without LDAP, which it needs to verify tokens. Install a build with \
-                 LDAP, such as Debian's."
-            );
-            (version.to_string(), why)
-        });
-        let mysql = self.mysql.iter().filter_map(|install| {
-            let why = lacks_tokens(install.flavour)?;
-            Some((install.version.to_string(), why.to_owned()))
-        });
-        postgres.chain(mysql).collect()
+    /// The versions of PostgreSQL whose servers cannot ask about tokens, with the reason.
+    fn postgres_without_tokens(&self) -> impl Iterator<Item = (String, String)> {
+        let all = self.postgres.iter();
+        all.filter_map(|install| Some((install.version().to_string(), install.lacks_tokens()?)))
     }
 
     fn versions(&self) -> Vec<EngineVersion> {

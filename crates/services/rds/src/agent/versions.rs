@@ -109,12 +109,16 @@ impl AgentHost {
         let install = *choose(program, engine_version, &own, |install| {
             install.version.to_string()
         })?;
-        Ok(MysqlHost {
+        Ok(self.mysql_host(install))
+    }
+
+    pub(super) fn mysql_host(&self, install: &MysqlInstall) -> MysqlHost {
+        MysqlHost {
             modules: install.modules(&self.config.folder.with_file_name("modules")),
             install: install.clone(),
             account: self.account.clone(),
             guard: self.guard.clone(),
-        })
+        }
     }
 
     /// As `mysql`, with the version that the program has at this moment.

@@ -106,6 +106,17 @@ impl World {
         self.hosts.get(node.as_str())
     }
 
+    /// Why Aurora's drivers cannot discover the members of a cluster of this version; none where they can, on every host.
+    #[must_use]
+    pub fn without_aurora_tables(&self, engine_version: &str) -> Option<&str> {
+        let version = program_version(engine_version);
+        let why = self
+            .hosts
+            .values()
+            .find_map(|host| host.without_aurora_tables.get(version));
+        why.map(String::as_str)
+    }
+
     /// The newest report of a member.
     pub(crate) fn report(&self, node: &NodeId, resource_id: &str) -> Option<MemberReport> {
         self.roster.report(node, &MemberReport::key(resource_id))

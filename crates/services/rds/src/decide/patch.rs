@@ -50,6 +50,7 @@ mod tests {
             reads_packs: true,
             missing_libraries: Default::default(),
             without_tokens: Default::default(),
+            without_aurora_tables: Default::default(),
         }
     }
 

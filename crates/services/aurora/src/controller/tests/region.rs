@@ -85,6 +85,7 @@ impl Region {
             reads_packs: true,
             missing_libraries: std::collections::BTreeMap::new(),
             without_tokens: std::collections::BTreeMap::new(),
+            without_aurora_tables: std::collections::BTreeMap::new(),
         };
         let txn = records::insertion(Txn::new(), "c", cluster);
         let txn = NODES.iter().fold(txn, |txn, node| txn.put(node, &host));

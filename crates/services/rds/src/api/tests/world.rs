@@ -165,6 +165,7 @@ impl World {
                 reads_packs: true,
                 missing_libraries: std::collections::BTreeMap::new(),
                 without_tokens: std::collections::BTreeMap::new(),
+                without_aurora_tables: std::collections::BTreeMap::new(),
             };
             let txn = Txn::new().insert(&format!("{zone}-1"), &host);
             catalog.commit(txn).await.unwrap();
