@@ -34,7 +34,7 @@ def clusters(region):
 def later(region, clusters):
     """The version that is added in a root, beside the host's own."""
     version = re.search(r"\d+\.\d+", roots.version(POSTGRES)).group()
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--no-trial", "--root", roots.trixie())
     ask = {"Engine": "aurora-postgresql", "EngineVersion": "15"}
 
     def is_target():

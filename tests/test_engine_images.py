@@ -63,6 +63,7 @@ def test_an_instance_runs_an_image_of_a_registry_that_is_removed_after_it(region
     with images.Registry({f"library/postgres:{version}": image}) as registry:
         said = region.run("engine", "add", f"postgres:{version}", "--registry", f"{registry.address}/library")
     assert f"added postgres:{version}" in said.stdout and "fetched layer 2 of 2" in said.stderr
+    assert "limit: Parameter groups cannot preload " in said.stdout and "pg_cron" in said.stdout
     (row,) = added(region)
     assert row["image"].startswith(f"{registry.address}/library/postgres:{version}@sha256:")
     versions = lambda: [v["EngineVersion"] for v in rds.api.describe_db_engine_versions(Engine="postgres")["DBEngineVersions"]]
@@ -77,10 +78,28 @@ def test_an_instance_runs_an_image_of_a_registry_that_is_removed_after_it(region
     until(lambda: version not in versions(), 20, "the running region offers it no more")
 
 
+@pytest.mark.parametrize(
+    ("damage", "step", "says"),
+    [
+        ({"usr__share__postgresql__17__.wh.postgres.bki": b""}, "start", "postgres.bki"),
+        ({f"{HOME[1:]}/bin/pg_basebackup": b"#!/bin/sh\necho broken >&2; exit 1\n"}, "be backed up", "broken"),
+        ({f"{HOME[1:]}/lib/.wh.libpqwalreceiver.so": b""}, "replicate", "libpqwalreceiver"),
+    ],
+    ids=["start", "backup", "follower"],
+)
+def test_an_engine_that_fails_its_trial_is_not_added(region, layers, version, tmp_path, damage, step, says):
+    file = images.Image([*layers, layer(**damage)]).save(tmp_path / "postgres.tar")
+    refused = region.run("engine", "add", "--archive", file, check=False)
+    assert refused.returncode != 0 and f"postgres:{version} failed its trial" in refused.stderr
+    assert f"it cannot {step}: " in refused.stderr and says in refused.stderr
+    assert added(region) == [] and not list((region.data / "engines").glob("images/*"))
+    assert not (region.data / "engine-trial").exists()
+
+
 def test_an_image_comes_from_a_file_and_its_later_layers_win(region, layers, version, tmp_path):
     later = layer(**{"usr__share__zoneinfo__.wh.UTC": b"", "etc__later": b"1"})
     file = images.Image([*layers, later]).save(tmp_path / "postgres.tar")
-    region.run("engine", "add", "--archive", file)
+    region.run("engine", "add", "--no-trial", "--archive", file)
     (row,) = added(region)
     root = region.data / "engines/images" / row["image"].removeprefix("sha256:")[:16]
     assert str(root) == row["place"] and (root / "etc/later").read_text() == "1"
@@ -117,7 +136,7 @@ def test_an_added_image_survives_a_power_cut(make_region, layers, tmp_path):
 
 def test_adding_an_image_again_repairs_its_root(region, layers, version, tmp_path):
     file = images.Image(layers).save(tmp_path / "postgres.tar")
-    region.run("engine", "add", "--archive", file)
+    region.run("engine", "add", "--no-trial", "--archive", file)
     (row,) = added(region)
     root = Path(row["place"])
     whole, programs = files_of(root), root / HOME[1:] / "bin"
@@ -125,7 +144,7 @@ def test_adding_an_image_again_repairs_its_root(region, layers, version, tmp_pat
     (programs / "postgres").write_bytes(b"")
     (programs / "initdb").write_bytes(bytes((programs / "initdb").stat().st_size))
     shutil.rmtree(root / "usr/share/postgresql")
-    region.run("engine", "add", "--archive", file)
+    region.run("engine", "add", "--no-trial", "--archive", file)
     after = files_of(root)
     assert [path for path in whole if after.get(path) != whole[path]] == []
     assert (programs / "pg_ctl").stat().st_ino == intact
@@ -174,7 +193,7 @@ def test_a_download_that_is_cut_goes_on(region, layers, version, has_ranges):
     # More cuts than there are tries in a row, where each try gets further.
     cuts = [100_000] * 6 if has_ranges else [200_000, 100_000]
     with images.Registry({"db/postgres:17": image}, cuts, has_ranges) as registry:
-        said = region.run("engine", "add", f"{registry.address}/db/postgres:17")
+        said = region.run("engine", "add", "--no-trial", f"{registry.address}/db/postgres:17")
     assert f"added postgres:{version}" in said.stdout
     repeated = registry.layer_bytes_sent - sum(len(image.blobs[digest]) for digest in image.layers)
     assert repeated == (0 if has_ranges else sum(cuts))
@@ -237,7 +256,7 @@ def test_a_root_is_refused_without_an_engine_or_with_one_for_another_processor(r
 
 
 def test_of_a_root_with_several_engines_one_is_removed(region):
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--no-trial", "--root", roots.trixie())
     removed = next(row for row in added(region) if row["engine"] == "redis")
     region.run("engine", "remove", f"redis:{removed['version']}")
     left = [row["engine"] for row in added(region)]

@@ -45,7 +45,7 @@ def offered(rds, engine="postgres"):
 def orders(region, rds, version):
     """A Multi-AZ instance whose engine was added while the region ran."""
     assert version not in offered(rds), "this host has the version itself: nothing is shown by these tests"
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--no-trial", "--root", roots.trixie())
     until(lambda: version in offered(rds), 20, "the running region offers the added version")
     # Each node notices for itself, and this needs two.
     few = rds.api.exceptions.InsufficientDBInstanceCapacityFault
@@ -193,7 +193,7 @@ def test_an_ordinary_user_runs_them_too(make_region, version):
 def test_a_database_waits_for_a_version_that_is_gone(make_region, version):
     """It says what to add, and goes on once that is there, without a restart."""
     region = make_region()
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--no-trial", "--root", roots.trixie())
     region.start()
     rds = Rds(region)
     kept = Database(region, rds.create("kept", EngineVersion=version))
@@ -204,7 +204,7 @@ def test_a_database_waits_for_a_version_that_is_gone(make_region, version):
     region.run("engine", "remove", f"postgres:{version}", "--force")
     region.start()
     assert "quorate engine add postgres:17" in rds.wait_event("kept", "does not start")
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--no-trial", "--root", roots.trixie())
     kept.wait("select count(*) from noted", 0, within=60)
 
 
@@ -220,7 +220,7 @@ def test_data_moves_to_another_c_library_without_a_complaint(make_region, versio
     region = make_region()
     root = region.folder / "root"
     link_or_copy(roots.trixie(), root)
-    region.run("engine", "add", "--root", root)
+    region.run("engine", "add", "--no-trial", "--root", root)
     region.start()
     rds = Rds(region)
     moved = Database(region, rds.create("moved", EngineVersion=version, BackupRetentionPeriod=0))

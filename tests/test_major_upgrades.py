@@ -20,7 +20,7 @@ UPGRADED_S = 90
 def later(region, rds):
     """The version that is added in a root, beside the host's own."""
     version = re.search(r"\d+\.\d+", roots.version(POSTGRES)).group()
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--no-trial", "--root", roots.trixie())
     targets = lambda: version in [target["EngineVersion"] for target in upgrade_targets(rds)]
     until(targets, 20, "the added version is a target of upgrades")
     return version

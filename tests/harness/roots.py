@@ -32,7 +32,7 @@ def add_mysql(region, rds):
     """Gives a running region a MySQL server; returns its version."""
     root = made("sid")
     own = re.search(r"\d+\.\d+\.\d+", version("/usr/sbin/mysqld", root)).group()
-    region.run("engine", "add", "--root", root)
+    region.run("engine", "add", "--no-trial", "--root", root)
     ask = {"Engine": "mysql", "EngineVersion": own}
     until(lambda: rds.api.describe_db_engine_versions(**ask)["DBEngineVersions"], 20, "the region offers MySQL")
     few = rds.api.exceptions.InsufficientDBInstanceCapacityFault

@@ -7,6 +7,7 @@
 //!   resolution.json               how this host finds the names of endpoints, once it was told
 //!   archive/                      snapshots, unless the configuration names another archive
 //!   engines/                      the engines that were added on this host
+//!   engine-trial/                 the servers that `engine add` tries, while it runs
 //!   regions/us-east-1/
 //!     region.json                 the nodes that the region was laid out with
 //!     ca                          the region's certificate authority (secret)

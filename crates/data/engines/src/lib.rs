@@ -31,6 +31,7 @@ mod root;
 pub mod sentinel;
 mod settings;
 mod strays;
+mod trial;
 mod version_text;
 mod zone_names;
 
@@ -47,3 +48,4 @@ pub use logged::{LogPart, Logged};
 pub use process::{EngineProcess, ExitKind};
 pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot};
 pub use settings::{SettingContext, SettingInfo, SettingType};
+pub use trial::{TrialBench, TrialError};

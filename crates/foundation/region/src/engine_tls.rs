@@ -1,5 +1,6 @@
 //! Certificates of engines: what clients verify, and how engines know each other.
 
+use quorate_base::RegionName;
 use rcgen::ExtendedKeyUsagePurpose;
 
 use crate::ca::{CaError, CertificateAuthority, ORGANIZATION};
@@ -28,6 +29,19 @@ impl EngineIssuer {
             root_pem,
             intermediate,
         }
+    }
+
+    /// An issuer with a new authority that nobody else trusts, for engines that belong to no region.
+    ///
+    /// # Errors
+    /// When no key can be made.
+    pub fn temporary(region: &RegionName) -> Result<EngineIssuer, CaError> {
+        let root = CertificateAuthority::create(region)?;
+        let intermediate = root.intermediate("Quorate temporary engines")?;
+        Ok(EngineIssuer::new(
+            root.certificate_pem().to_owned(),
+            intermediate,
+        ))
     }
 
     /// A server's certificate for these names and IP addresses.

@@ -68,6 +68,9 @@ pub(crate) struct AddArgs {
     /// User at the registry; the password comes from QUORATE_REGISTRY_PASSWORD
     #[arg(long, value_name = "NAME", requires = "image")]
     pub(crate) user: Option<String>,
+    /// Add databases without first starting, copying and replicating them
+    #[arg(long)]
+    pub(crate) no_trial: bool,
     #[command(flatten)]
     pub(crate) host: EngineOptions,
 }

@@ -6,8 +6,10 @@ use std::path::PathBuf;
 use super::flavour::Flavour;
 use super::paths::MysqlPaths;
 use super::plugin::Plugins;
+use super::running::RunningMysql;
 use super::server::MysqlHost;
 use super::{collations, in_step, plugin};
+use crate::error::EngineError;
 use crate::version_text::said_by;
 
 /// What could be had.
@@ -40,6 +42,42 @@ impl Additions {
             collations: collations::provide(host),
             in_step: in_step::provide(host).filter(|_| !is_clusters),
         }
+    }
+}
+
+impl MysqlHost {
+    /// What its servers lack of these additions, one sentence each. No server may run on `paths`, where they are tried.
+    pub(crate) async fn losses(&self, paths: &MysqlPaths) -> Vec<String> {
+        let (flavour, version) = (self.install.flavour, self.install.version);
+        let plugins = plugin::provide(self, paths, true).await;
+        let (aurora, tokens) = plugins.map_or((false, false), |found| (found.aurora, found.tokens));
+        let without = |what: &str| format!("{flavour} {version} runs without {what}.");
+        let in_step = "Quorate's module for commits that wait for a standby";
+        let losses = [
+            (!tokens).then(|| plugin::lacks_tokens(self).unwrap_or_else(|| without("IAM logins"))),
+            (!aurora).then(|| {
+                self.lacks_aurora_tables()
+                    .unwrap_or_else(|| without("the tables that Aurora's drivers read"))
+            }),
+            in_step::provide(self).is_none().then(|| without(in_step)),
+        ];
+        losses.into_iter().flatten().collect()
+    }
+}
+
+impl RunningMysql {
+    /// Writes something by which a trial sees that a follower follows.
+    pub(crate) async fn write_trial_mark(&self) -> Result<(), EngineError> {
+        self.run("write to the server", "CREATE DATABASE trial")
+            .await
+    }
+
+    /// Whether that has arrived here.
+    pub(crate) async fn has_trial_mark(&self) -> Result<bool, EngineError> {
+        let rows = self
+            .ask("query the follower", "SHOW DATABASES LIKE 'trial'")
+            .await?;
+        Ok(!rows.is_empty())
     }
 }
 

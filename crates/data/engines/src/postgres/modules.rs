@@ -90,6 +90,16 @@ impl Modules {
         }
     }
 
+    /// What users go without, for each module that cannot be had.
+    pub(super) fn losses(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            (&self.commit_guard, &COMMIT_GUARD),
+            (&self.master_user, &MASTER_USER),
+        ];
+        all.into_iter()
+            .filter_map(|(file, module)| file.is_none().then_some(module.loss))
+    }
+
     /// In the order in which servers load them. The first one must be the first of all (`commit_guard.c`).
     pub(super) fn in_order(&self) -> impl Iterator<Item = &Path> {
         let modules = [&self.commit_guard, &self.master_user];

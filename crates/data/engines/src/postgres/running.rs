@@ -54,6 +54,11 @@ pub(super) struct Launched {
 }
 
 impl RunningPostgres {
+    /// What its users go without, for each module that it has not loaded.
+    pub(crate) fn losses(&self) -> impl Iterator<Item = &'static str> {
+        self.modules.losses()
+    }
+
     /// The server's process.
     #[must_use]
     pub fn process(&self) -> &EngineProcess {

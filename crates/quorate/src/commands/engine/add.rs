@@ -10,6 +10,7 @@ use quorate_engines::{AddedEngine, GrowingRoot};
 use quorate_images::{Image, Progress, Registry, open_archive, pull, unpack};
 
 use super::open;
+use super::trial::{Limits, try_root};
 use crate::cli::AddArgs;
 use crate::config::Config;
 use crate::engines::{Found, HostEngines};
@@ -27,6 +28,11 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
     let config = Config::load(args.host.config.as_deref())?;
     let (layout, engines) = open(&args.host, &config)?;
     make_open_folder(layout.root())?;
+    let adding = Adding {
+        layout: &layout,
+        engines: &engines,
+        tries: !args.no_trial,
+    };
     let mut shown = Shown::default();
     match (args.image, args.archive, args.root) {
         (Some(name), _, _) => {
@@ -36,13 +42,15 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
             };
             let growing = engines.store.grow()?;
             let image = pull(&registry, &name, growing.folder(), &mut |at| shown.show(at)).await?;
-            add_image(&engines, growing, &image, &mut shown)
+            adding.add_image(growing, &image, &mut shown).await
         }
         (None, Some(file), _) => {
             let image = open_archive(&file)?;
-            add_image(&engines, engines.store.grow()?, &image, &mut shown)
+            adding
+                .add_image(engines.store.grow()?, &image, &mut shown)
+                .await
         }
-        (None, None, Some(root)) => add_root(&layout, &engines, &root),
+        (None, None, Some(root)) => adding.add_root(&root).await,
         (None, None, None) => bail!("name an image, a file or a folder"),
     }
 }
@@ -54,46 +62,96 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
     Ok((user, password))
 }
 
-fn add_root(layout: &Layout, engines: &HostEngines, folder: &Path) -> anyhow::Result<()> {
-    let root = folder
-        .canonicalize()
-        .with_context(|| format!("cannot use {}", folder.display()))?;
-    ensure!(
-        !layout.root().canonicalize()?.starts_with(&root),
-        "{} holds Quorate's own data: a root must be a separate folder that contains a small Linux system",
-        root.display()
-    );
-    let found = find(engines, &root)?;
-    ensure!(
-        !found.is_empty(),
-        "there is no engine in {0}: install one there, for example with `chroot {0} apt-get install postgresql`",
-        root.display()
-    );
-    note(engines, found, &root, None)
+/// One run of the command.
+struct Adding<'a> {
+    layout: &'a Layout,
+    engines: &'a HostEngines,
+    /// Whether databases are tried first.
+    tries: bool,
 }
 
-/// Unpacks an image and keeps it, if there is an engine in it.
-fn add_image(
-    engines: &HostEngines,
-    growing: GrowingRoot,
-    image: &Image,
-    shown: &mut Shown,
-) -> anyhow::Result<()> {
-    let root = growing.folder().join("root");
-    unpack(image, &root, &mut |at| shown.show(at))?;
-    let found = find(engines, &root)?;
-    ensure!(
-        !found.is_empty(),
-        "there is no engine in this image: Quorate looks for PostgreSQL, MySQL, MariaDB, Redis, Valkey and Memcached"
-    );
-    let (_, digest) = image.digest.split_once(':').unwrap_or_default();
-    let name = digest.get(..DIGEST_LENGTH).unwrap_or(digest);
-    let kept = growing.keep(&root, name)?;
-    let from = match image.name.as_str() {
-        "" => image.digest.clone(),
-        name => format!("{name}@{}", image.digest),
-    };
-    note(engines, found, &kept, Some(from))
+impl Adding<'_> {
+    async fn add_root(&self, folder: &Path) -> anyhow::Result<()> {
+        let root = folder
+            .canonicalize()
+            .with_context(|| format!("cannot use {}", folder.display()))?;
+        ensure!(
+            !self.layout.root().canonicalize()?.starts_with(&root),
+            "{} holds Quorate's own data: a root must be a separate folder that contains a small Linux system",
+            root.display()
+        );
+        let found = find(self.engines, &root)?;
+        ensure!(
+            !found.is_empty(),
+            "there is no engine in {0}: install one there, for example with `chroot {0} apt-get install postgresql`",
+            root.display()
+        );
+        // Trials share one folder.
+        let _lock = self.engines.store.grow()?;
+        let limits = self.try_out(&root).await?;
+        self.note(found, &limits, &root, None)
+    }
+
+    /// Unpacks an image and keeps it, if there is an engine in it that works.
+    async fn add_image(
+        &self,
+        growing: GrowingRoot,
+        image: &Image,
+        shown: &mut Shown,
+    ) -> anyhow::Result<()> {
+        let root = growing.folder().join("root");
+        unpack(image, &root, &mut |at| shown.show(at))?;
+        let found = find(self.engines, &root)?;
+        ensure!(
+            !found.is_empty(),
+            "there is no engine in this image: Quorate looks for PostgreSQL, MySQL, MariaDB, Redis, Valkey and Memcached"
+        );
+        let limits = self.try_out(&root).await?;
+        let (_, digest) = image.digest.split_once(':').unwrap_or_default();
+        let name = digest.get(..DIGEST_LENGTH).unwrap_or(digest);
+        let kept = growing.keep(&root, name)?;
+        let from = match image.name.as_str() {
+            "" => image.digest.clone(),
+            name => format!("{name}@{}", image.digest),
+        };
+        self.note(found, &limits, &kept, Some(&from))
+    }
+
+    async fn try_out(&self, root: &Path) -> anyhow::Result<Limits> {
+        if !self.tries {
+            return Ok(Limits::new());
+        }
+        try_root(
+            self.layout,
+            self.engines,
+            &self.engines.root(root.to_path_buf()),
+        )
+        .await
+    }
+
+    fn note(
+        &self,
+        found: Vec<Found>,
+        limits: &Limits,
+        root: &Path,
+        image: Option<&str>,
+    ) -> anyhow::Result<()> {
+        for engine in found {
+            let added = AddedEngine {
+                engine: engine.engine.to_owned(),
+                version: engine.version,
+                root: PathBuf::from(root),
+                image: image.map(str::to_owned),
+            };
+            self.engines.store.add(&added)?;
+            let name = format!("{}:{}", added.engine, added.version);
+            say(&format!("added {name}"));
+            for limit in limits.get(&name).into_iter().flatten() {
+                say(&format!("  limit: {limit}"));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The engines of a root that can be used. Servers that cannot are named with the reason.
@@ -109,25 +167,6 @@ fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
         say(&format!("skipped: {why}"));
     }
     Ok(found)
-}
-
-fn note(
-    engines: &HostEngines,
-    found: Vec<Found>,
-    root: &Path,
-    image: Option<String>,
-) -> anyhow::Result<()> {
-    for engine in found {
-        let added = AddedEngine {
-            engine: engine.engine.to_owned(),
-            version: engine.version,
-            root: PathBuf::from(root),
-            image: image.clone(),
-        };
-        engines.store.add(&added)?;
-        say(&format!("added {}:{}", added.engine, added.version));
-    }
-    Ok(())
 }
 
 /// Tells people how far it is: one line a layer, which moves on a terminal.

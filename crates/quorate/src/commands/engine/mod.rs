@@ -3,6 +3,7 @@
 mod add;
 mod list;
 mod remove;
+mod trial;
 
 use quorate_engines::{EngineAccount, EngineStore};
 

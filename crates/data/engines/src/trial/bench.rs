@@ -1,0 +1,108 @@
+//! What the trials of all engines work with.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use crate::account::{EngineAccount, make_open_dir};
+use crate::durable;
+use crate::error::EngineError;
+use crate::folder::TlsPem;
+use crate::guard::GuardProgram;
+use crate::postgres::MemberPaths;
+use crate::process::millis;
+
+/// How long a server may take to start, and a follower to catch up.
+pub(super) const STEP_WAIT: Duration = Duration::from_secs(120);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// A place for trials.
+#[derive(Clone)]
+pub struct TrialBench {
+    /// The scratch folder. The account must be able to reach it, and nobody else may use it meanwhile.
+    pub folder: PathBuf,
+    /// Whom the servers run as.
+    pub account: EngineAccount,
+    /// What stands between this process and the servers.
+    pub guard: GuardProgram,
+    /// A server's certificate for 127.0.0.1.
+    pub server_tls: TlsPem,
+    /// The certificate of the replication account, of the same authority.
+    pub follower_tls: TlsPem,
+    /// Its subject, as OpenSSL writes it in one line.
+    pub follower_subject: String,
+}
+
+/// The step of a trial that failed.
+#[derive(Debug, thiserror::Error)]
+#[error("it cannot {step}: {cause}")]
+pub struct TrialError {
+    step: &'static str,
+    cause: Box<EngineError>,
+}
+
+/// Names the step that an error belongs to.
+pub(super) fn during(step: &'static str) -> impl FnOnce(EngineError) -> TrialError {
+    move |cause| TrialError {
+        step,
+        cause: Box::new(cause),
+    }
+}
+
+impl TrialBench {
+    /// The folders of the two servers.
+    pub(super) fn members(&self) -> [PathBuf; 2] {
+        ["source", "follower"].map(|name| self.folder.join(name))
+    }
+
+    /// Runs a trial in the emptied folder, and removes all that it has made.
+    pub(super) async fn run<T>(
+        &self,
+        trial: impl Future<Output = Result<T, TrialError>>,
+    ) -> Result<T, TrialError> {
+        let made = || {
+            make_open_dir(&self.folder)
+                .map_err(EngineError::io(format!("make {}", self.folder.display())))
+        };
+        self.clear()
+            .and_then(|()| made())
+            .map_err(during("get a folder"))?;
+        let tried = trial.await;
+        let cleared = self.clear().map_err(during("remove its folder"));
+        tried.and_then(|found| cleared.map(|()| found))
+    }
+
+    fn clear(&self) -> Result<(), EngineError> {
+        for member in self.members() {
+            // With the folder of its socket, which lies elsewhere.
+            MemberPaths::new(&member, &self.account)?.remove_all()?;
+        }
+        durable::remove_tree(&self.folder)
+            .map_err(EngineError::io(format!("remove {}", self.folder.display())))
+    }
+}
+
+/// An address of loopback on which nothing listens.
+pub(super) fn free_address() -> Result<SocketAddr, EngineError> {
+    let bound =
+        TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
+    bound.map_err(EngineError::io("find a free port"))
+}
+
+/// Waits until a follower has what its source wrote after the copy.
+pub(super) async fn wait_followed<F>(has_it: impl Fn() -> F) -> Result<(), EngineError>
+where
+    F: Future<Output = Result<bool, EngineError>>,
+{
+    let since = Instant::now();
+    while !has_it().await? {
+        if since.elapsed() > STEP_WAIT {
+            return Err(EngineError::Timeout {
+                doing: String::from("wait for a change to reach the follower"),
+                waited_ms: millis(STEP_WAIT),
+            });
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    Ok(())
+}

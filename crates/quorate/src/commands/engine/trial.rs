@@ -1,0 +1,80 @@
+//! Tries the databases of a root before they are added.
+
+use std::collections::BTreeMap;
+
+use anyhow::anyhow;
+
+use quorate_engines::guard::GuardProgram;
+use quorate_engines::mysql::{MysqlInstall, REPLICATION_USER};
+use quorate_engines::{EngineRoot, PostgresInstall, TlsPem, TrialBench, TrialError};
+use quorate_rds::catalogue::{PRELOAD_LIBRARIES, Program};
+use quorate_region::{EngineIssuer, IssuedCertificate};
+
+use crate::engines::HostEngines;
+use crate::layout::Layout;
+
+/// What engines cannot do, one sentence each, by their names as in `postgres:17.4`.
+pub(super) type Limits = BTreeMap<String, Vec<String>>;
+
+/// Starts each database of a root, copies it, and lets the copy follow. The caller holds the lock of the added engines.
+pub(super) async fn try_root(
+    layout: &Layout,
+    engines: &HostEngines,
+    root: &EngineRoot,
+) -> anyhow::Result<Limits> {
+    let bench = bench(layout, engines)?;
+    let mut limits = Limits::new();
+    for install in PostgresInstall::open_in(root)? {
+        let name = format!("{}:{}", Program::Postgres.name(), install.version());
+        let mut lacks = bench
+            .try_postgres(&install)
+            .await
+            .map_err(|e| refusal(&name, &e))?;
+        let libraries = PRELOAD_LIBRARIES.iter().map(|library| library.name);
+        let missing: Vec<&str> = libraries
+            .filter(|name| install.has_library(name) == Some(false))
+            .collect();
+        if !missing.is_empty() {
+            lacks.push(format!(
+                "Parameter groups cannot preload {}: not installed.",
+                missing.join(", ")
+            ));
+        }
+        limits.insert(name, lacks);
+    }
+    for install in MysqlInstall::open_in(root)? {
+        let name = format!(
+            "{}:{}",
+            Program::from(install.flavour).name(),
+            install.version
+        );
+        let lacks = bench
+            .try_mysql(&install)
+            .await
+            .map_err(|e| refusal(&name, &e))?;
+        limits.insert(name, lacks);
+    }
+    Ok(limits)
+}
+
+fn refusal(name: &str, error: &TrialError) -> anyhow::Error {
+    anyhow!("nothing was added, because {name} failed its trial (--no-trial skips that): {error}")
+}
+
+fn bench(layout: &Layout, engines: &HostEngines) -> anyhow::Result<TrialBench> {
+    // The name only stands in a certificate that is thrown away.
+    let issuer = EngineIssuer::temporary(&"us-east-1".parse()?)?;
+    let pem = |issued: IssuedCertificate| TlsPem {
+        cert: issued.chain_pem,
+        key: issued.key_pem,
+        ca: issued.root_pem,
+    };
+    Ok(TrialBench {
+        folder: layout.root().join("engine-trial"),
+        account: engines.account.clone(),
+        guard: GuardProgram::own(),
+        server_tls: pem(issuer.server(vec![String::from("127.0.0.1")])?),
+        follower_tls: pem(issuer.client(REPLICATION_USER)?),
+        follower_subject: EngineIssuer::client_subject(REPLICATION_USER),
+    })
+}
