@@ -17,7 +17,7 @@ PACKAGES := $(TARGET)/packages
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -54,7 +54,7 @@ test: install tidy ## Install what is missing, then run every check, and the tes
 	@$(LINTED) scripts/in-memory $(MAKE) --no-print-directory unit
 	@$(MAKE) --no-print-directory driven
 
-test-all: install applications previous ## The same with the long tests: before a release, and after changes to failover or storage.
+test-all: install applications previous prefixes ## The same with the long tests: before a release, and after changes to failover or storage.
 	@QUORATE_LONG=1 $(MAKE) --no-print-directory test
 
 install:
@@ -75,7 +75,13 @@ roots:
 	@scripts/engine-root $(TARGET)/engine-roots/trixie trixie \
 		postgresql-17,mariadb-server,mariadb-backup,redis-server,valkey-server,memcached
 	@scripts/engine-root $(TARGET)/engine-roots/sid sid mysql-server-core,mysql-client-core
+	@scripts/engine-root $(TARGET)/engine-roots/sid-postgres sid postgresql-18
 	@scripts/debian-root $(TARGET)/debian-root
+
+# The series of MySQL that only the long tests run.
+prefixes:
+	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.0 8.0
+	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.4 8.4
 
 clippy:
 	cargo clippy --workspace --all-targets -- -D warnings

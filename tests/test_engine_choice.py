@@ -4,22 +4,17 @@ import re
 from pathlib import Path
 
 import pytest
-from harness import host_upgrade
+
+from harness import host_upgrade, roots
 from harness.aws import Rds, error_of
-from harness.mysql import MysqlClusters, OwnMysqlClusters
-from harness.poll import until
+from harness.mysql import MysqlClusters, MysqlDatabase, OwnMysqlClusters
 
 MYSQL_SAYS = "mysqld  Ver 8.0.33 for Linux on x86_64 (Source distribution)"
 
 
-def events_of_cluster(rds, name):
-    told = rds.api.describe_events(SourceType="db-cluster", SourceIdentifier=name)["Events"]
-    return [event["Message"] for event in told]
-
-
 @pytest.fixture(scope="module")
 def with_mysql(make_region):
-    """A region that offers an old MySQL 8.0. The choice is made before a server starts, so the program only says its version."""
+    """A region with an old MySQL 8.0 that only says its version: the choice is made before a server starts."""
     region = make_region()
     programs = region.folder / "mysql"
     programs.mkdir()
@@ -43,9 +38,9 @@ def test_an_event_says_that_mariadb_stands_in(region, rds):
     rds.ask_create("stand-in", Engine="mysql", EngineVersion="8.0.42")
     rds.ask_create("itself", Engine="mariadb")
     assert rds.wait_event("stand-in", "stands in for MySQL").startswith("MariaDB ")
-    MysqlClusters(region).create("cluster", members=0)
-    told = lambda: [event for event in events_of_cluster(rds, "cluster") if "stands in for MySQL" in event]
-    assert len(until(told, 30, "the cluster's event")) == 1
+    clusters = MysqlClusters(region)
+    clusters.create("cluster", members=0)
+    assert sum("stands in for MySQL" in event for event in clusters.events("cluster")) == 1
     rds.wait_available("itself")
     assert not [event for event in rds.events("itself") if "stands in" in event]
 
@@ -75,7 +70,7 @@ def test_iam_login_is_refused_for_a_mysql_that_cannot_load_the_plugin(with_mysql
 
 
 def test_a_cluster_is_told_of_a_plugin_that_the_roots_c_library_cannot_load(make_region):
-    """As with a Quorate that was built on a newer system than the image: here the plugin needs a glibc that nobody has."""
+    """As if Quorate was built on a newer system than the image: here the plugin needs a glibc that nobody has."""
     region = make_region()
     program = bytearray(region.binary.read_bytes())
     for name in re.finditer(b"builtin_innobase_plugin\0", program):
@@ -89,3 +84,16 @@ def test_a_cluster_is_told_of_a_plugin_that_the_roots_c_library_cannot_load(make
     clusters.create("limited", members=0)
     (told,) = (event for event in clusters.events("limited") if "runs without" in event)
     assert "information_schema.replica_host_status" in told and "GLIBC_9." in told
+
+
+def test_an_older_mysql_keeps_the_version_that_its_owner_was_told(make_region):
+    """Terraform sends that version again."""
+    region = make_region()
+    roots.configure_mysql(region, "mysql-8.0")
+    region.start()
+    rds = Rds(region)
+    older = MysqlDatabase(region, rds.create("older", Engine="mysql", EngineVersion="8.0.99"))
+    runs = older.one("select version()")
+    assert runs.startswith("8.0.") and f"MySQL {runs} runs in place of 8.0.99" in rds.wait_event("older", "MySQL")
+    changed = rds.modify("older", EngineVersion="8.0.99", CopyTagsToSnapshot=True)
+    assert changed["EngineVersion"] == "8.0.99" and changed["CopyTagsToSnapshot"]

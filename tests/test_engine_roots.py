@@ -4,7 +4,6 @@ import datetime
 import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -208,18 +207,11 @@ def test_a_database_waits_for_a_version_that_is_gone(make_region, version):
     kept.wait("select count(*) from noted", 0, within=60)
 
 
-def link_or_copy(source, target):
-    """Files of the copy may be replaced, but not written to."""
-    if subprocess.run(["cp", "-al", source, target], capture_output=True, check=False).returncode != 0:
-        shutil.rmtree(target, ignore_errors=True)
-        subprocess.run(["cp", "-a", source, target], check=True)
-
-
 def test_data_moves_to_another_c_library_without_a_complaint(make_region, version):
     """As by a minor upgrade to an image of the next release of Debian."""
     region = make_region()
     root = region.folder / "root"
-    link_or_copy(roots.trixie(), root)
+    roots.copy(roots.trixie(), root)
     region.run("engine", "add", "--no-trial", "--root", root)
     region.start()
     rds = Rds(region)

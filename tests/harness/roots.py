@@ -2,8 +2,11 @@
 
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
+
+import pytest
 
 from .poll import until
 from .region import ROOT
@@ -20,6 +23,13 @@ def made(name):
 
 def trixie():
     return made("trixie")
+
+
+def copy(source, target):
+    """Files of the copy may be replaced, but not written to: they are hard links where that can be."""
+    if subprocess.run(["cp", "-al", source.resolve(), target], capture_output=True, check=False).returncode != 0:
+        shutil.rmtree(target, ignore_errors=True)
+        subprocess.run(["cp", "-a", source.resolve(), target], check=True)
 
 
 def version(program, root=None):
@@ -40,3 +50,13 @@ def add_mysql(region, rds):
     until(probe, 20, "two zones have MySQL", quiet=(few,))
     rds.ask_delete("probe")
     return own
+
+
+def configure_mysql(region, prefix):
+    """Gives a region that is not started yet a MySQL of `scripts/engine-prefix`."""
+    if not (ROOTS / prefix).is_dir():
+        pytest.skip(f"there is no {prefix}: run `make prefixes`, which needs micromamba")
+    # To where the engines' account reaches it.
+    copy(ROOTS / prefix, region.folder / "mysql")
+    with region.config.open("a") as config:
+        config.write(f'mysql_bin_dirs = ["{region.folder}/mysql/bin"]\n')

@@ -1,0 +1,181 @@
+"""The main paths on every engine version that can be had. docs/engine-versions.md shows the result."""
+
+import datetime
+from dataclasses import dataclass
+
+import pytest
+
+from harness import faults, roots
+from harness.aurora import Clusters
+from harness.aws import Rds
+from harness.database import Database
+from harness.faults import wait_in_sync, wait_primary
+from harness.ledger import Ledger
+from harness.mysql import MysqlClusters, MysqlDatabase
+from harness.poll import until
+from harness.region import OUTSIDE_TMP
+
+# MySQL takes long to make its files.
+WITHIN_S = 180
+
+
+@dataclass(frozen=True)
+class Engine:
+    """One series of a program. It is the host's own unless a root or a prefix is named."""
+
+    name: str
+    series: str
+    root: str | None = None
+    prefix: str | None = None
+
+    def __str__(self):
+        return f"{self.name}-{self.series}"
+
+
+ENGINES = [
+    Engine("postgres", "15"),
+    Engine("postgres", "17", root="trixie"),
+    Engine("postgres", "18", root="sid-postgres"),
+    Engine("mariadb", "10.11"),
+    Engine("mariadb", "11.8", root="trixie"),
+    Engine("mysql", "8.0", prefix="mysql-8.0"),
+    Engine("mysql", "8.4", prefix="mysql-8.4"),
+    Engine("mysql", "9", root="sid"),
+]
+
+
+class Site:
+    """A region with one engine, and a Multi-AZ instance of it called `shop`."""
+
+    def __init__(self, region, engine):
+        self.region, self.engine, self.rds = region, engine, Rds(region)
+        self.is_postgres = engine.name == "postgres"
+        offered = self.rds.api.describe_db_engine_versions(Engine=engine.name)["DBEngineVersions"]
+        own = [found["EngineVersion"] for found in offered if ".mariadb." not in found["EngineVersion"]]
+        self.version = next((version for version in own if version.startswith(f"{engine.series}.")), None)
+
+    def create(self):
+        asked = {"Engine": self.engine.name, "EngineVersion": self.version, "EnableIAMDatabaseAuthentication": True}
+        self.rds.ask_create("shop", MultiAZ=True, **asked)
+        self.shop = self.database("shop")
+
+    def database(self, name):
+        """An instance, once it is available; it must run this very version."""
+        made_of = Database if self.is_postgres else MysqlDatabase
+        return self.checked(made_of(self.region, self.rds.wait_available(name, WITHIN_S)))
+
+    def checked(self, database):
+        assert database.one("show server_version" if self.is_postgres else "select version()").startswith(self.version)
+        return database
+
+
+@pytest.fixture(scope="module", params=ENGINES, ids=str)
+def site(request, make_region):
+    engine = request.param
+    region = make_region(below=OUTSIDE_TMP)
+    if engine.root:
+        region.run("engine", "add", "--root", roots.made(engine.root), within=WITHIN_S)
+    if engine.prefix:
+        roots.configure_mysql(region, engine.prefix)
+    region.start()
+    site = Site(region, engine)
+    if site.version is None and not engine.root and not engine.prefix:
+        region.close()
+        pytest.skip(f"{engine} is that of Debian 12, and this host has another")
+    assert site.version, f"the region does not offer {engine}"
+    site.create()
+    yield site
+    region.close()
+
+
+def test_clients_verify_the_server_and_log_in_with_a_token(site):
+    shop = site.shop
+    if site.is_postgres:
+        assert shop.one("select ssl from pg_stat_ssl where pid = pg_backend_pid()") is True
+        shop.ask("create role jane login")
+        shop.ask("grant rds_iam to jane")
+    else:
+        assert shop.ask("show status like 'Ssl_version'")[0][1].startswith("TLS")
+        shop.ask("create user jane identified with AWSAuthenticationPlugin as 'RDS'")
+        shop.ask("grant select on shop.* to jane")
+    token = site.rds.api.generate_db_auth_token(shop.host, shop.port, "jane")
+    assert shop.one("select current_user", user="jane", password=token).startswith("jane")
+    without_tls = {"sslmode": "disable"} if site.is_postgres else {"ssl_disabled": True}
+    for refused in ({"password": "no-token"}, {"password": token, **without_tls}):
+        with pytest.raises(shop.ERRORS):
+            shop.ask("select 1", user="jane", **refused)
+
+
+def test_a_replica_follows(site):
+    site.shop.ask("create table followed (n int primary key)")
+    site.rds.ask_replica("replica", "shop")
+    replica = site.database("replica")
+    site.shop.ask("insert into followed values (1)")
+    replica.wait("select count(*) from followed", 1)
+    site.rds.delete("replica")
+
+
+def test_a_snapshot_is_restored(site):
+    api = site.rds.api
+    site.shop.ask("create table kept (n int primary key)")
+    site.shop.ask("insert into kept values (1)")
+    site.rds.wait_available("shop")
+    api.create_db_snapshot(DBInstanceIdentifier="shop", DBSnapshotIdentifier="kept")
+    patience = {"Delay": 1, "MaxAttempts": WITHIN_S}
+    api.get_waiter("db_snapshot_available").wait(DBSnapshotIdentifier="kept", WaiterConfig=patience)
+    site.shop.ask("insert into kept values (2)")
+    api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="restored", DBSnapshotIdentifier="kept")
+    assert site.database("restored").ask("select n from kept") == [(1,)]
+    site.rds.delete("restored")
+
+
+def test_a_moment_is_restored(site):
+    def now():
+        return datetime.datetime.now(datetime.UTC)
+
+    rds = site.rds
+    rds.wait("shop", lambda found: found.get("LatestRestorableTime"), "there is a base")
+    site.shop.ask("create table moments (n int primary key)")
+    site.shop.ask("insert into moments values (1)")
+    # Binary logs have whole seconds: the moment has one to itself.
+    second = datetime.timedelta(seconds=1)
+    moment = now().replace(microsecond=0) + second
+    until(lambda: now() >= moment + second, 5, "the moment has passed")
+    site.shop.ask("insert into moments values (2)")
+    written = now()
+    rds.wait("shop", lambda found: found["LatestRestorableTime"] > written, "it is archived")
+    rds.api.restore_db_instance_to_point_in_time(
+        SourceDBInstanceIdentifier="shop", TargetDBInstanceIdentifier="earlier", RestoreTime=moment
+    )
+    assert site.database("earlier").ask("select n from moments") == [(1,)]
+    rds.delete("earlier")
+
+
+def test_the_standby_takes_over_with_every_commit(site):
+    primary, standby = wait_in_sync(site.region, "shop")
+    with Ledger(site.shop) as ledger:
+        ledger.wait_for_more(20)
+        faults.kill_zone(site.region, primary)
+        wait_primary(site.region, "shop", standby)
+        ledger.wait_for_more(20)
+        ledger.check()
+    site.region.zone("start", primary)
+    wait_in_sync(site.region, "shop")
+
+
+def test_a_reader_of_a_cluster_takes_over_with_every_commit(site):
+    site.rds.delete("shop")
+    clusters = (Clusters if site.is_postgres else MysqlClusters)(site.region)
+    version = site.version if site.is_postgres else f"8.0.mysql_aurora.3.{site.engine.name}.{site.version}"
+    clusters.create("cluster", members=2, EngineVersion=version)
+    database = site.checked(clusters.database("cluster"))
+    if not site.is_postgres:
+        database.wait("select count(*) from information_schema.replica_host_status", 2)
+    clusters.wait_running("cluster")
+    with Ledger(database) as ledger:
+        ledger.wait_for_more(20)
+        first = clusters.writer("cluster")
+        faults.kill_zone(site.region, clusters.zone(first))
+        clusters.wait("cluster", lambda _: clusters.writer("cluster") != first, "another writer")
+        ledger.wait_for_more(20)
+        ledger.check()
