@@ -11,6 +11,7 @@ from harness.aws import error_of
 from harness.ledger import Ledger
 from harness.mysql import MysqlClusters, check_tables
 from harness.poll import until
+from harness.region import OUTSIDE_TMP
 
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 UPGRADED_S = 150
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this ma
 
 @pytest.fixture(scope="module")
 def region(make_region):
-    region = make_region(aurora_backup_every_ms=1000)
+    region = make_region(below=OUTSIDE_TMP, aurora_backup_every_ms=1000)
     region.start()
     return region
 

@@ -11,9 +11,17 @@ from harness.database import Database
 from harness.faults import wait_in_sync
 from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
+from harness.region import OUTSIDE_TMP
 
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 UPGRADED_S = 90
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    region = make_region(below=OUTSIDE_TMP)
+    region.start()
+    return region
 
 
 @pytest.fixture(scope="module")
