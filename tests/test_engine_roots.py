@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from harness import faults, roots
 from harness.aurora import Clusters
-from harness.aws import Rds
+from harness.aws import MASTER, Rds
 from harness.caches import Caches, connect, memcached, primary_of
 from harness.database import Database
 from harness.faults import wait_in_sync, wait_primary
@@ -76,6 +76,20 @@ def test_time_zones_that_the_root_lacks_are_there(orders):
     }.items():
         assert orders.one(noon, options=f"-c timezone={zone}") == f"2026-07-01 {shown}"
     assert orders.one("select count(*) from pg_timezone_names where name in ('US/Pacific', 'Europe/Berlin')") == 2
+
+
+def test_the_master_user_logs_in_at_once_after_it_has_granted_tokens(region, rds, orders, version):
+    """From PostgreSQL 16 on, that makes it a member of `rds_iam` too."""
+    tokens = Database(region, rds.create("tokens", EngineVersion=version, EnableIAMDatabaseAuthentication=True))
+    tokens.ask("create role jane login")
+    tokens.ask("grant rds_iam to jane")
+    assert tokens.one("select pg_has_role('rds_iam', 'member')") is True
+    tokens.ask(f"grant rds_iam to {MASTER}")
+    token = rds.api.generate_db_auth_token(tokens.host, tokens.port, MASTER)
+    until(lambda: tokens.one("select 1", password=token), 10, "its token is taken", quiet=tokens.ERRORS)
+    with pytest.raises(tokens.ERRORS):
+        tokens.one("select 1")
+    rds.delete("tokens")
 
 
 def test_its_standby_takes_over_when_the_zone_of_its_primary_dies(region, orders):

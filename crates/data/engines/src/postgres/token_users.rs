@@ -52,7 +52,8 @@ fn can_be_named(user: &str) -> bool {
     !user.starts_with('/') && !user.contains(['\n', '\r'])
 }
 
-/// Has the server let those users keep their passwords that are members of `rds_iam` without its rights.
+/// Has the server let those users keep their passwords that are members of `rds_iam` without its rights. A user that has a rule keeps
+/// it until it gets those rights: the master user's is there before it grants the role, so that none of its logins is refused.
 ///
 /// # Errors
 /// [`EngineError::Sql`]; those of [`RunningPostgres::reload`].
@@ -61,7 +62,7 @@ pub async fn keep_password_users(server: &RunningPostgres) -> Result<(), EngineE
     let TokenLogins::Asked { password_users, .. } = &mut config.token_logins else {
         return Ok(());
     };
-    let found = administrators(&*server.admin().await?).await?;
+    let found = administrators(&*server.admin().await?, password_users).await?;
     if *password_users == found {
         return Ok(());
     }
@@ -69,14 +70,18 @@ pub async fn keep_password_users(server: &RunningPostgres) -> Result<(), EngineE
     server.reload(config).await
 }
 
-async fn administrators(admin: &Client) -> Result<BTreeSet<String>, EngineError> {
+async fn administrators(
+    admin: &Client,
+    known: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, EngineError> {
     // Before version 16 there are none, and `SET` is no privilege.
     const QUERY: &str = "SELECT r.rolname::text FROM pg_roles r, pg_roles g
          WHERE g.rolname = $1 AND r.rolcanlogin AND NOT r.rolsuper
            AND CASE WHEN current_setting('server_version_num')::int < 160000 THEN false
-                    ELSE pg_has_role(r.oid, g.oid, 'MEMBER')
+                    ELSE (pg_has_role(r.oid, g.oid, 'MEMBER') OR r.rolname::text = ANY ($2))
                          AND NOT pg_has_role(r.oid, g.oid, 'USAGE') AND NOT pg_has_role(r.oid, g.oid, 'SET') END";
-    let rows = admin.query(QUERY, &[&TOKEN_ROLE]).await;
+    let known: Vec<&str> = known.iter().map(String::as_str).collect();
+    let rows = admin.query(QUERY, &[&TOKEN_ROLE, &known]).await;
     let rows = rows.map_err(EngineError::sql("ask who administers users with tokens"))?;
     Ok(rows.iter().map(|row| row.get(0)).collect())
 }
