@@ -233,16 +233,17 @@ def test_data_moves_to_another_c_library_without_a_complaint(make_region, versio
     moved.ask("create collation own (locale = 'de_DE.UTF-8')")
     library = "select pg_database_collation_actual_version(oid) from pg_database where datname = 'shop'"
     before = moved.one(library)
-    region.stop()
+    rds.api.stop_db_instance(DBInstanceIdentifier="moved")
+    rds.wait("moved", lambda found: found["DBInstanceStatus"] == "stopped", "stopped")
     for name in ("ld-linux-*", "libc.so.6", "libm.so.6", "libresolv.so.2"):
         for file in roots.made("sid").glob(f"usr/lib/*-linux-gnu/{name}"):
             target = root / file.relative_to(roots.made("sid"))
             target.unlink()
             shutil.copy2(file, target)
-    region.start()
-    moved.serves(within=60)
+    rds.api.start_db_instance(DBInstanceIdentifier="moved")
+    rds.wait_available("moved")
     assert moved.one(library) != before, "both roots have the same C library: nothing is shown by this test"
-    moved.wait(f"select datcollversion = ({library}) from pg_database where datname = 'shop'", True)
+    assert moved.one("select datcollversion from pg_database where datname = 'shop'") == moved.one(library)
     moved.ask("create database after")
     with moved.connect() as connection:
         warnings = []

@@ -111,6 +111,15 @@ impl Member {
             launched => launched?,
         };
         self.starts.came_up();
+        let instance = look.instance();
+        // Each start may be with another C library: also one after a stop or for a minor version, where it serves on as before.
+        if engine.leads && !instance.program().is_mysql() && instance.credentials_applied.is_some()
+        {
+            engine
+                .server
+                .keep_up_if_it_can(&instance.settings.master_username)
+                .await;
+        }
         self.adopt(engine);
         Ok(())
     }
