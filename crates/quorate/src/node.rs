@@ -223,7 +223,6 @@ pub(crate) async fn run(
     stop: NodeStop,
 ) -> anyhow::Result<()> {
     let own = Own::load(&folder)?;
-    let id = own.info.id.clone();
     let directory = own.caller.directory().clone();
     let server = RpcServer::bind(own.info.address, &own.identity)
         .await?
@@ -261,7 +260,7 @@ pub(crate) async fn run(
     tasks.spawn(quorate_aurora::agent::run_segments(aurora.clone()));
     tasks.spawn(server.serve(router));
     tasks.spawn(rds.clone().answer_logins());
-    tracing::info!(node = %id, address = %own.info.address, voter = own.info.voter, "node runs");
+    tracing::info!(node = %own.info.id, address = %own.info.address, voter = own.info.voter, "node runs");
     tasks.spawn(crate::fis::follow_outages(&parts, stop.engines.clone()));
     tasks.spawn(follow_engines(engines, rds.clone(), caches.clone()));
     tasks.spawn(follow_directory(catalog.view().clone(), directory));
@@ -277,9 +276,8 @@ pub(crate) async fn run(
         tasks.spawn(keep_until_stop(controllers, stop.clone()));
     }
     let work = async {
-        let joining = join_region(replica.as_ref(), &catalog, &own.info);
         tokio::select! {
-            joined = joining => joined?,
+            joined = join_region(replica.as_ref(), &catalog, &own.info) => joined?,
             () = stop.engines.cancelled() => {}
         }
         tokio::join!(
@@ -298,7 +296,7 @@ pub(crate) async fn run(
             bail!("this node's {why}");
         }
     }
-    tracing::info!(node = %id, "node stops");
+    tracing::info!(node = %own.info.id, "node stops");
     tasks.shutdown().await;
     if let Some(replica) = replica {
         replica.shutdown().await;

@@ -126,7 +126,7 @@ impl Relay {
                 Some(Event::Format { .. } | Event::Previous(_)) => log.copy_event(&mut out)?,
                 Some(Event::Begin(begun)) => {
                     let lacks = |set: &GtidSet| !set.contains(&begun.server, begun.number);
-                    is_wanted = lacks(&self.reached);
+                    is_wanted = !self.reached.contains(&begun.server, begun.number);
                     if of_next_leg.is_some_and(lacks) {
                         break Left::ForNextLeg;
                     } else if of_next_file.is_some_and(lacks) {

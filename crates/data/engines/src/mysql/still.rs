@@ -67,7 +67,7 @@ fn stands(pid: Pid) -> io::Result<bool> {
 
 impl RunningMysql {
     /// Copies the data folder to `to`. Clients wait meanwhile.
-    pub(super) async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
+    pub(crate) async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
         let (from, to) = (self.paths().data(), to.to_path_buf());
         let pid = self.process().pid().and_then(|pid| i32::try_from(pid).ok());
         let gone = || EngineError::NotRunning {
