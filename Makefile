@@ -17,7 +17,7 @@ PACKAGES := $(TARGET)/packages
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench bench-backups bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -160,6 +160,12 @@ growth: ## Let a table grow to a million items under load while it splits: nothi
 
 differential: build $(VENV)/ready ## Compare DynamoDB's answers with another implementation's (PEER=PATH ARGS="--seed 7").
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate $(PYTHON) tests/differential/compare_servers.py --peer $(PEER) $(ARGS)
+
+judge: build roots $(VENV)/ready ## Play SQL on each engine and compare all copies, for hours (ENGINE=mariadb SEEDS=200 FROM=1; SQL=FOLDER).
+	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m judge \
+		$(if $(ENGINE),--engine $(ENGINE)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) \
+		$(if $(ROUND),--round $(ROUND)) $(if $(SHRINK),--shrink $(SHRINK)) $(if $(WITHOUT),--without $(WITHOUT)) \
+		$(if $(KNOWN),--known) $(if $(REFUSALS),--refusals) $(if $(SQL),--sql '$(SQL)')
 
 # Only the checks of the console's files need these. Building Quorate does not.
 $(CONSOLE)/node_modules/ready: $(CONSOLE)/package-lock.json

@@ -1,0 +1,100 @@
+"""Faults that the judge finds and that are not mended. Their rules are off, unless `KNOWN=1` asks for them."""
+
+from dataclasses import dataclass
+
+from .steps import NEW_REPLICA, UPGRADE, Action
+
+
+@dataclass(frozen=True)
+class KnownFault:
+    sentence: str
+    # The names in `engines.ENGINES` that have it.
+    engines: tuple[str, ...]
+    rules: tuple[str, ...]
+    # If the fault needs one of these actions, the rules stay on in rounds without them. Without rules, they are off.
+    actions: tuple[Action, ...] = ()
+
+
+_MARIADB = ("mariadb", "mariadb-11", "aurora-mariadb")
+_MYSQL = ("mysql", "aurora-mysql")
+
+KNOWN_FAULTS = {
+    "random column": KnownFault(
+        "Each server fills a column that ALTER TABLE adds, so a default such as uuid() or user() differs.",
+        _MARIADB,
+        ("add_random_column",),
+    ),
+    "column from a sequence": KnownFault(
+        "ALTER TABLE that adds a column with the default nextval() stops followers with error 1950.",
+        _MARIADB,
+        ("add_sequence_column",),
+    ),
+    "column from session settings": KnownFault(
+        "The log lacks div_precision_increment and default_week_format, so a column that depends on them differs.",
+        _MARIADB + _MYSQL,
+        ("added_column_depends_on_session",),
+    ),
+    "default storage engine": KnownFault(
+        "The log lacks a session's default_storage_engine, so copies make the table with InnoDB.",
+        _MARIADB + _MYSQL,
+        ("default_storage_engine",),
+    ),
+    "versioning by transaction": KnownFault(
+        "A table that is versioned by transaction ids has each server's own ids.",
+        _MARIADB,
+        ("versioning_by_transaction",),
+    ),
+    "routine with another definer": KnownFault(
+        "Followers grant the definer of a routine the rights to it, which the primary gave to its creator.",
+        _MARIADB,
+        ("other_definer",),
+    ),
+    "session clock behind": KnownFault(
+        "A restore to a moment can have a change from the 5 s after it, if its session has set an earlier time.",
+        _MARIADB[:2],
+        ("session_clock_behind",),
+    ),
+    "failed replacement of a table": KnownFault(
+        "A failed CREATE OR REPLACE TABLE drops the old table. A standby does not log that, so restores can keep it.",
+        _MARIADB[:2],
+        ("replace_table_fails",),
+    ),
+    "damaged MyISAM index": KnownFault(
+        "A server that was killed follows with its damaged MyISAM index, and its applier stops with error 126.",
+        _MYSQL,
+        ("myisam_with_delayed_keys",),
+    ),
+    "crashed ARCHIVE table": KnownFault(
+        "A replica that is killed, or cloned from a running cluster, has its ARCHIVE tables marked as crashed.",
+        _MYSQL,
+        ("archive_or_blackhole_table",),
+        actions=(NEW_REPLICA,),
+    ),
+    "reset of the binary log": KnownFault(
+        "A reset of the binary log stops followers until they are copied afresh, and leaves a gap in the backups.",
+        _MARIADB + _MYSQL,
+        ("reset_binary_log",),
+    ),
+    "minor upgrade of a cluster": KnownFault(
+        "ModifyDBCluster refuses a minor version that DescribeDBEngineVersions names as a target.",
+        ("aurora-postgres", "aurora-mariadb"),
+        rules=(),
+        actions=(UPGRADE,),
+    ),
+}
+
+
+def actions_off(engine):
+    """The actions that fail whatever SQL ran."""
+    faults = [fault for fault in KNOWN_FAULTS.values() if engine.name in fault.engines and not fault.rules]
+    return {action for fault in faults for action in fault.actions}
+
+
+def rules_off(engine, actions):
+    """The names of the rules that a round with these actions leaves out."""
+    return {
+        rule
+        for fault in KNOWN_FAULTS.values()
+        if engine.name in fault.engines and (not fault.actions or set(fault.actions) & set(actions))
+        for rule in fault.rules
+    }
