@@ -11,7 +11,10 @@ from harness.poll import until
 from harness.restores import moment, restore, wait_restorable
 
 NAME = "source"
-EVENTS = "select event_name, status, definer, character_set_client, collation_connection from information_schema.events order by 1"
+EVENTS = (
+    "select event_name, status, definer, character_set_client, collation_connection"
+    " from information_schema.events order by 1"
+)
 
 
 @pytest.fixture(scope="module", params=["mariadb", "mysql"])
