@@ -2,8 +2,8 @@
 
     python bench/backups.py --quorate target/dist/quorate [--scale 320] [--log-mb 1000]
 
-Prints Markdown. Run it as root, with Debian's `pgbackrest`, and disk for five times the data. Both sides use gzip at level 1
-in one thread, and a folder on the same disk. A restore counts until a client can write.
+Prints Markdown. Run it as root, with Debian's `pgbackrest`, and disk for five times the data. pgBackRest uses gzip at level 1
+and Quorate zstd at level 1, each in one thread, with a folder on the same disk. A restore counts until a client can write.
 """
 
 import argparse
