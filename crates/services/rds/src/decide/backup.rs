@@ -156,6 +156,9 @@ fn expired(
         return None;
     }
     if days > 0 {
+        // A chain's offsets go on from those of the one before. If that went first they would begin again, and a snapshot from
+        // before the gap would count as a base of the log after it.
+        open_chain(&log.chains)?;
         let start = retention_start(&log.chains, bases, now);
         return decide_expiry(&log.chains, bases, days, start);
     }
@@ -288,6 +291,17 @@ mod tests {
             base("second", 10, ago(hours / 2)),
         ];
         (log, bases)
+    }
+
+    #[tokio::test]
+    async fn a_chain_that_has_ended_stays_until_the_next_one_begins() {
+        let instance = instance(1, ago(0)).await;
+        let (mut log, bases) = with_log(&instance, 2);
+        // Nothing was archived after the only base.
+        log.chains[0].runs.truncate(1);
+        log.chains[0].ended = Some(String::from("a gap"));
+        let (id, second) = &bases[1];
+        assert_eq!(decide_backup(&instance, &[(id, second)], &log, NOW), None);
     }
 
     #[tokio::test]
