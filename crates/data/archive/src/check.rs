@@ -36,7 +36,7 @@ impl Archive {
         self.check_fit()
     }
 
-    /// What the server does wrong when the probe is read; none where it does all right.
+    /// Reads the probe and describes the first wrong answer of the server, if there is one.
     async fn find_flaw(&self, key: &Key) -> Result<Option<String>, ArchiveError> {
         // Some servers answer a range that covers the whole key otherwise than a part.
         for range in [8..24, 0..PROBE.len()] {

@@ -67,7 +67,7 @@ pub enum ArchiveError {
     Unfit {
         /// The bucket and its server.
         place: String,
-        /// What it does wrong.
+        /// The wrong answer that the server gave.
         why: String,
     },
     /// A text that is no object's name.

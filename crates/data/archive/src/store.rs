@@ -140,7 +140,7 @@ impl Archive {
     }
 }
 
-/// What is read, in parts, with the sum over what was read.
+/// A stream that is read in parts, with the checksum of the bytes read so far.
 struct Source {
     file: Box<dyn AsyncRead + Send + Unpin>,
     doing: String,

@@ -1,4 +1,4 @@
-//! What a snapshot in packs consists of.
+//! The manifest of a snapshot: its files, and the packs that hold their chunks.
 //!
 //! Format 2 of snapshots: the line `quorate-snapshot 2`, then the manifest in postcard, in zstd with its checksum.
 

@@ -26,7 +26,7 @@ pub struct FullPack {
 /// Makes one snapshot. All of its methods block.
 pub struct Packer<S> {
     manifest: Manifest,
-    /// What the names of its packs begin with.
+    /// The prefix of the names of its packs.
     stem: String,
     now: UnixMillis,
     pack_bytes: usize,

@@ -59,7 +59,7 @@ impl Unpacker {
         })
     }
 
-    /// What is being unpacked.
+    /// The manifest of the snapshot that is unpacked.
     #[must_use]
     pub fn manifest(&self) -> &Manifest {
         &self.manifest

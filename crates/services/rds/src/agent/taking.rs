@@ -47,7 +47,7 @@ pub(super) enum Format {
 pub(super) struct Attempt {
     pub(super) place: MemberPaths,
     pub(super) archive: Archive,
-    /// What the names of its objects begin with.
+    /// The prefix of the names of its objects.
     pub(super) stem: String,
     pub(super) format: Format,
     pub(super) log_from: Option<LogOffset>,
