@@ -91,8 +91,11 @@ def test_a_statement_that_runs_past_the_moment_is_left_out(rds, source, restored
     assert (source.one("select count(*) from slow"), restored(at).one("select count(*) from slow")) == (1, 0)
 
 
-def test_a_large_instance_is_copied_while_it_works(region, rds, source):
-    source.ask("drop table if exists gone")
+def test_a_large_instance_is_copied_while_it_works(region, rds, engine, source):
+    for other in ("MyISAM", "CSV", "MEMORY", *(["ARCHIVE"] if engine == "mysql" else [])):
+        source.ask(f"create table in_{other} (id int not null) engine = {other}")
+        source.ask(f"insert into in_{other} values (1), (2)")
+    lasting = [name for (name,) in source.ask("show tables like 'in\\_%'") if name != "in_MEMORY"]
     source.ask("create table large (id int primary key, body mediumblob)")
     source.ask("create table ticks (id int primary key)")
     with source.connect() as session:
@@ -104,6 +107,7 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, source):
         with source.connect() as session:
             while not is_over.wait(0.01):
                 session.execute(f"insert into ticks values ({len(ticks)})")
+                session.execute(f"insert into in_MyISAM values ({len(ticks) + 3})")
                 ticks.append(len(ticks))
 
     writer = threading.Thread(target=tick)
@@ -124,11 +128,15 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, source):
     rds.api.reboot_db_instance(DBInstanceIdentifier=NAME, ForceFailover=True)
     faults.wait_primary(region, NAME, standby)
     source.wait("select count(*) from ticks", len(ticks))
+    assert source.one("select count(*) from in_MyISAM") == len(ticks) + 2
     source.ask("drop table large")
     rds.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="taken", DBSnapshotIdentifier="large")
     taken = MysqlDatabase(region, rds.wait_available("taken"))
     assert taken.one("select sum(length(body)) from large") == 140_000_000
     assert taken.one("select count(*) = max(id) + 1 from ticks")
+    assert all(taken.one(f"select count(*) >= 2 and count(*) = max(id) from {name}") for name in lasting)
+    assert taken.one("select (select count(*) from ticks) - count(*) + 2 from in_MyISAM") in (0, 1)
+    assert sum(size for _, size, *_ in taken.ask("show binary logs")) < 100_000_000, "old log is left out"
     check_tables(taken)
     rds.delete("taken")
     rds.api.delete_db_snapshot(DBSnapshotIdentifier="large")
@@ -137,6 +145,22 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, source):
     rds.delete("later")
     rds.wait_available(NAME)
     rds.modify(NAME, MultiAZ=False)
+
+
+def test_a_statement_that_the_server_cannot_parse_again_ends_the_chain(rds, source, restored):
+    wait_restorable(rds, NAME)
+    for table in ("ordered", "audited", "further"):
+        source.ask(f"create table {table} (id int)")
+    with source.connect() as session:
+        session.execute("set sql_mode = 'ANSI_QUOTES'")
+        session.execute('create procedure "well formed"() begin select 1 from "audited"; select \'é\'; end')
+    wait_restorable(rds, NAME)
+    assert not [event for event in rds.events(NAME) if "cannot parse" in event]
+    source.ask("create trigger audit before insert on ordered for each row insert/*!into*/audited values (1)")
+    source.ask("insert into further values (1)")
+    rds.wait_event(NAME, "cannot parse")
+    assert restored().one("select count(*) from further") == 1
+    source.ask("drop table ordered")
 
 
 def test_a_log_that_is_reset_ends_its_chain_and_another_begins(rds, engine, source, restored):

@@ -149,6 +149,31 @@ def test_values_that_each_server_would_draw_itself_are_the_same_in_every_copy(re
 
 
 @mariadb_only
+def test_a_standby_that_stops_at_a_statement_has_a_new_snapshot_taken(region, rds, orders):
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+    wait_restorable(rds, NAME)
+
+    def snapshots():
+        found = rds.api.describe_db_snapshots(DBInstanceIdentifier=NAME, SnapshotType="automated")["DBSnapshots"]
+        return {one["DBSnapshotIdentifier"] for one in found if one["Status"] == "available"}
+
+    before = snapshots()
+    with orders.connect() as session:
+        # The log lacks this setting, and InnoDB takes no row that is so wide.
+        session.execute("set default_storage_engine = MyISAM")
+        columns = ", ".join(f"c{number} int" for number in range(1_100))
+        session.execute(f"create table wide ({columns})")
+        session.execute("insert into wide (c0) values (7)")
+    rds.wait_event(NAME, "The standby could not apply the log")
+    until(lambda: snapshots() - before, WITHIN_S, "another snapshot is there")
+    assert restore(rds, orders, "copy").one("select c0 from wide") == 7
+    rds.delete("copy")
+    fail_over(region, rds, orders)
+    assert orders.one("select c0 from wide") == 7
+    orders.ask("drop table wide")
+
+
+@mariadb_only
 def test_a_dump_of_all_databases_locks_nobody_out(region, rds, orders):
     with StockServer("mariadb") as old:
         old.ask("create user root@'127.0.0.1'")

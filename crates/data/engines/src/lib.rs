@@ -8,6 +8,7 @@
 
 mod account;
 mod cgroup;
+mod checksums;
 mod clock;
 mod discover;
 mod discover_cache;
@@ -37,6 +38,7 @@ mod zone_names;
 
 pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
 pub use cgroup::Limits;
+pub use checksums::{Checksums, Comparison, Rotation};
 pub use clock::Deadline;
 pub use discover::{EngineVersion, PostgresInstall, find_postgres};
 pub use discover_cache::{

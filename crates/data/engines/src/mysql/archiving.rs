@@ -18,7 +18,8 @@ use super::install::MysqlVersion;
 use super::log_retention::is_held_back;
 use super::running::RunningMysql;
 use super::server::uuid;
-use super::unrepeatable::{UNREPEATABLE, finds_one};
+use super::unparsable::{Program, UNPARSABLE, has_unparsable};
+use super::unrepeatable::{UNREPEATABLE, is_unrepeatable};
 use crate::error::EngineError;
 use crate::logged::{LogPart, Logged};
 use crate::process::blocking;
@@ -127,10 +128,7 @@ impl RunningMysql {
                 break;
             }
         }
-        if self.flavour() == Flavour::Mariadb && has_unrepeatable(&parts, after.transaction).await?
-        {
-            return Err(gap(UNREPEATABLE));
-        }
+        self.check_statements(&parts, after.transaction).await?;
         Ok(Logged {
             parts,
             end: at,
@@ -151,6 +149,32 @@ impl RunningMysql {
         // A file that is gone takes no room.
         let found = found.filter_map(|file| fs::metadata(data.join(file)).ok());
         Ok(found.filter(is_held_back).map(|file| file.len()).sum())
+    }
+
+    /// Fails at a statement in the parts that gives no copy the server's data. The first `archived` transactions are old.
+    async fn check_statements(&self, parts: &[LogPart], archived: u64) -> Result<(), EngineError> {
+        let is_mariadb = self.flavour() == Flavour::Mariadb;
+        for part in parts {
+            let (path, from, end) = (part.path.clone(), part.at, part.at + part.bytes);
+            let read = blocking(move || {
+                let (mut has_unrepeatable, mut programs) = (false, Vec::new());
+                let mut log = LogReader::open(&path)?;
+                log.go_to(from)?;
+                log.each_statement(end, archived, |statement| {
+                    has_unrepeatable |= is_mariadb && is_unrepeatable(statement.text);
+                    programs.extend(Program::of(statement));
+                })?;
+                Ok((has_unrepeatable, programs))
+            });
+            let (has_unrepeatable, programs) = read.await.map_err(EngineError::io(DOING))?;
+            if has_unrepeatable {
+                return Err(gap(UNREPEATABLE));
+            }
+            if has_unparsable(self, &programs).await? {
+                return Err(gap(UNPARSABLE));
+            }
+        }
+        Ok(())
     }
 
     fn log_files(&self) -> Result<Vec<String>, EngineError> {
@@ -206,21 +230,6 @@ fn number(flavour: Flavour, at: &str) -> u64 {
         Flavour::Mariadb => sequence(at).unwrap_or(0),
         Flavour::Mysql => transactions(at),
     }
-}
-
-async fn has_unrepeatable(parts: &[LogPart], archived: u64) -> Result<bool, EngineError> {
-    for part in parts {
-        let (path, from, end) = (part.path.clone(), part.at, part.at + part.bytes);
-        let found = blocking(move || {
-            let mut log = LogReader::open(&path)?;
-            log.go_to(from)?;
-            finds_one(&mut log, end, archived)
-        });
-        if found.await.map_err(EngineError::io(DOING))? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 fn gap(why: &str) -> EngineError {

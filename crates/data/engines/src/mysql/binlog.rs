@@ -23,10 +23,11 @@ pub(super) const QUERY: u8 = 2;
 const STOP: u8 = 3;
 const ROTATE: u8 = 4;
 pub(super) const FORMAT: u8 = 15;
+pub(super) const TABLE_MAP: u8 = 19;
 pub(super) const MYSQL_GTID: u8 = 33;
 pub(super) const MYSQL_PREVIOUS: u8 = 35;
 const MYSQL_TAGGED_GTID: u8 = 42;
-const MARIADB_CHECKPOINT: u8 = 161;
+pub(super) const MARIADB_CHECKPOINT: u8 = 161;
 pub(super) const MARIADB_GTID: u8 = 162;
 pub(super) const MARIADB_PREVIOUS: u8 = 163;
 
@@ -55,6 +56,34 @@ pub(super) fn previous(path: &Path) -> io::Result<GtidSet> {
     }
     let why = format!("{} does not say what was logged before it", path.display());
     Err(io::Error::other(why))
+}
+
+/// The place in a server's binary log where a set of its transactions ends.
+pub(super) fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
+    for name in log_files(data)?.into_iter().rev() {
+        let file = data.join(&name);
+        if set.covers(&previous(&file)?) {
+            let mut log = LogReader::open(&file)?;
+            log.seek_beyond(set)?;
+            return Ok((name, log.position()));
+        }
+    }
+    Err(io::Error::other(
+        "the binary log begins after the transactions that are looked for",
+    ))
+}
+
+/// The oldest file that MariaDB reads after a crash in this one, by the note at its start. MySQL reads the last file alone.
+pub(super) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
+    let mut log = LogReader::open(path)?;
+    while let Some(Event::Format { .. } | Event::Previous(_) | Event::Note) = log.next_event()? {
+        if log.read[4] == MARIADB_CHECKPOINT {
+            let mut body = log.body()?;
+            let name = body.number(4).and_then(|bytes| body.bytes(bytes));
+            return Ok(name.map(|name| String::from_utf8_lossy(name).into_owned()));
+        }
+    }
+    Ok(None)
 }
 
 /// What an event is for.
@@ -90,6 +119,8 @@ pub(super) struct Statement<'a> {
     /// The default database of its session.
     pub(super) database: &'a [u8],
     pub(super) text: &'a [u8],
+    /// The bits of its session's `sql_mode`.
+    pub(super) sql_mode: Option<u64>,
 }
 
 /// A file of the log. Only the events that name transactions are held in memory.
@@ -137,6 +168,14 @@ impl LogReader {
             return Ok(None);
         }
         Ok(statement(self.body()?))
+    }
+
+    /// The database and the table whose rows follow, where the present event names them.
+    pub(super) fn mapped_table(&mut self) -> io::Result<Option<(String, String)>> {
+        if self.read.get(4) != Some(&TABLE_MAP) {
+            return Ok(None);
+        }
+        Ok(mapped_table(self.body()?))
     }
 
     /// Where the present event begins.
@@ -190,6 +229,35 @@ impl LogReader {
         Ok(false)
     }
 
+    /// Shows each statement between here and `end`. A reader that is at a file's start passes over the first `known` transactions
+    /// of the whole log.
+    pub(super) fn each_statement(
+        &mut self,
+        end: u64,
+        known: u64,
+        mut note: impl FnMut(&Statement<'_>),
+    ) -> io::Result<()> {
+        let (mut count, mut is_new) = (None, true);
+        while let Some(event) = self.next_event()? {
+            match event {
+                _ if self.position() >= end => break,
+                Event::Previous(before) => count = Some(before.count()),
+                Event::Begin(begun) => {
+                    // MariaDB numbers all transactions in one sequence, and MySQL those of each server.
+                    count = if begun.server == ONE_SEQUENCE {
+                        Some(begun.number)
+                    } else {
+                        count.map(|count| count + 1)
+                    };
+                    is_new = count.is_none_or(|count| count > known);
+                }
+                Event::Change if is_new => self.statement()?.iter().for_each(&mut note),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     /// Writes the present event, whole.
     pub(super) fn copy_event(&mut self, to: &mut impl Write) -> io::Result<()> {
         to.write_all(&self.read)?;
@@ -220,12 +288,30 @@ fn statement(mut body: Fields<'_>) -> Option<Statement<'_>> {
     let _thread_and_seconds = body.bytes(8)?;
     let (database_bytes, _error) = (body.number(1)?, body.number(2)?);
     let settings_bytes = body.number(2)?;
-    body.bytes(settings_bytes)?;
+    // Both engines write the session's switches first, under the key 0, and then its mode under the key 1.
+    let sql_mode = match body.bytes(settings_bytes)? {
+        [0, _, _, _, _, 1, mode @ ..] => Fields(mode).number(8),
+        _ => None,
+    };
     let database = body.bytes(database_bytes)?;
     let (_, text) = body.0.split_first()?;
     // Quorate's servers log with checksums, the engines' default.
     let text = text.get(..text.len().checked_sub(4)?)?;
-    Some(Statement { database, text })
+    Some(Statement {
+        database,
+        text,
+        sql_mode,
+    })
+}
+
+fn mapped_table(mut body: Fields<'_>) -> Option<(String, String)> {
+    let _id_and_flags = body.bytes(8)?;
+    let mut name = || {
+        let bytes = body.number(1)?;
+        let name = String::from_utf8_lossy(body.bytes(bytes)?).into_owned();
+        body.bytes(1).map(|_terminator| name)
+    };
+    Some((name()?, name()?))
 }
 
 fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {

@@ -3,15 +3,16 @@
 //! The engines' own means copy while clients work (`hot_copy`), and take some seconds however small the data is. Pausing the server
 //! (`still`) needs nothing of the engine, and lasts as long as the copy.
 
-use std::fs;
 use std::io::{self, Read};
 use std::path::Path;
+use std::{fmt, fs};
 
-use super::binlog::log_files;
+use super::binlog::{first_for_recovery, log_files};
 use super::config::MysqlConfig;
 use super::running::RunningMysql;
 use super::server::MysqlServer;
 use crate::error::EngineError;
+use crate::process::blocking;
 
 /// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL has most of it.
 const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
@@ -25,6 +26,8 @@ pub struct CopyPlace {
     pub config: MysqlConfig,
     /// As for [`MysqlServer::launch`].
     pub admin_password: String,
+    /// Whether the copy keeps all of the server's binary log. A follower may come to lead, and then hands that on.
+    pub keeps_log: bool,
 }
 
 /// When a server is paused for its copy.
@@ -36,27 +39,60 @@ pub enum Pausing {
     Always,
 }
 
+/// Why clients had to wait for a large copy. Shown as a sentence for users.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wait {
+    /// The server was paused, for this reason.
+    Paused(&'static str),
+    /// MySQL's tables outside InnoDB were locked.
+    ForOtherEngines,
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Wait::Paused(why) => write!(
+                f,
+                "The DB instance was paused while its data was copied: {why}"
+            ),
+            Wait::ForOtherEngines => {
+                f.write_str("Writes to tables outside InnoDB had to wait while the data was copied")
+            }
+        }
+    }
+}
+
 impl RunningMysql {
     /// Copies the data. Answers why clients had to wait for all of a large copy, where they had to.
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`], [`EngineError::Tool`], [`EngineError::Mysql`].
-    pub async fn copy(
+    pub async fn copy(&self, to: CopyPlace, pausing: Pausing) -> Result<Option<Wait>, EngineError> {
+        let (data, keeps_log) = (to.server.paths().data(), to.keeps_log);
+        let wait = self.copy_with_log(to, pausing).await?;
+        if !keeps_log {
+            let dropped = blocking(move || drop_old_log(&data)).await;
+            dropped.map_err(EngineError::io("remove a copy's old log"))?;
+        }
+        Ok(wait)
+    }
+
+    async fn copy_with_log(
         &self,
         to: CopyPlace,
         pausing: Pausing,
-    ) -> Result<Option<&'static str>, EngineError> {
+    ) -> Result<Option<Wait>, EngineError> {
         let is_small = self.paths().data_bytes()? <= BRIEF_PAUSE_BYTES_MAX;
         let why = match pausing {
             _ if is_small => None,
             Pausing::Always => Some("copying it while it works has failed"),
-            Pausing::IfNeeded => match self.lacks_for_hot_copy(&to.server).await? {
-                None => return self.hot_copy(to).await.map(|()| None),
+            Pausing::IfNeeded => match self.lacks_for_hot_copy(to.server.host()).await? {
+                None => return self.hot_copy(to).await,
                 lacks => lacks,
             },
         };
         self.copy_still(&to.server.paths().data()).await?;
-        Ok(why)
+        Ok(why.map(Wait::Paused))
     }
 }
 
@@ -83,6 +119,20 @@ pub(super) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Res
     fs::write(to.join("binlog.index"), index)
 }
 
+/// Removes the files of a copy's binary log that its server does not need to start. Blocks.
+fn drop_old_log(data: &Path) -> io::Result<()> {
+    let files = log_files(data)?;
+    let Some(last) = files.last() else {
+        return Ok(());
+    };
+    let first = first_for_recovery(&data.join(last))?.unwrap_or_else(|| last.clone());
+    let (old, kept) = files.split_at(files.iter().position(|file| *file == first).unwrap_or(0));
+    old.iter()
+        .try_for_each(|name| fs::remove_file(data.join(name)))?;
+    let index: String = kept.iter().map(|name| format!("./{name}\n")).collect();
+    fs::write(data.join("binlog.index"), index)
+}
+
 /// Whether a file of a data folder belongs to the binary log.
 pub(super) fn is_log(data: &Path, file: &Path) -> bool {
     let name = file.strip_prefix(data).ok().and_then(Path::to_str);
@@ -92,6 +142,26 @@ pub(super) fn is_log(data: &Path, file: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::mysql::binlog::{MAGIC, MARIADB_CHECKPOINT, event};
+
+    #[test]
+    fn a_copy_keeps_the_log_that_its_recovery_reads() {
+        let checkpoint = event(MARIADB_CHECKPOINT, 0, 0, b"\x08\0\0\0binlog.2");
+        for (events, kept) in [
+            (&[][..], &["binlog.3"][..]),
+            (&checkpoint, &["binlog.2", "binlog.3"]),
+        ] {
+            let data = tempfile::tempdir().unwrap();
+            let at = |name| data.path().join(name);
+            fs::write(at("binlog.index"), "./binlog.1\n./binlog.2\n./binlog.3\n").unwrap();
+            for name in ["binlog.1", "binlog.2", "binlog.3"] {
+                fs::write(at(name), [&MAGIC[..], events].concat()).unwrap();
+            }
+            drop_old_log(data.path()).unwrap();
+            assert_eq!(log_files(data.path()).unwrap(), kept);
+            assert_eq!(fs::read_dir(data.path()).unwrap().count(), kept.len() + 1);
+        }
+    }
 
     #[test]
     fn a_copy_gets_the_log_up_to_its_position() {

@@ -108,6 +108,7 @@ mod tests {
                 orders.note(&Statement {
                     database: b"shop",
                     text,
+                    sql_mode: None,
                 });
             }
             assert_eq!(orders.is_enabled("shop", "e"), runs, "{statements:?}");

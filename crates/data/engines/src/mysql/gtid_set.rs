@@ -38,6 +38,14 @@ impl GtidSet {
         last.map_or(0, |(_, last)| *last)
     }
 
+    /// How many transactions it has.
+    pub(super) fn count(&self) -> u64 {
+        let ranges = self.0.values().flatten();
+        ranges
+            .map(|(first, last)| (last + 1).saturating_sub(*first))
+            .sum()
+    }
+
     /// Whether it has every transaction of `other`.
     pub(super) fn covers(&self, other: &GtidSet) -> bool {
         other.0.iter().all(|(server, ranges)| {

@@ -1,7 +1,8 @@
 //! A copy of a server's data that is made while clients work: by `mariadb-backup`, or by MySQL's clone plugin.
 //!
 //! Both copy InnoDB's files beside its redo log, and hold commits back only at the very end. Neither copies the binary log. It is
-//! added up to the copy's last transaction, as followers and archives go by it.
+//! added up to the copy's last transaction, as followers and archives go by it. The plugin leaves other engines' tables empty, so
+//! their files are added too.
 
 use std::ffi::OsString;
 use std::fs;
@@ -10,14 +11,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::admin::literal;
-use super::binlog::{LogReader, log_files, previous};
-use super::copy::{CopyPlace, add_log, is_log};
+use super::binlog::end_of;
+use super::copy::{CopyPlace, Wait, add_log, is_log};
 use super::flavour::Flavour;
-use super::gtid_set::GtidSet;
+use super::follow::text;
 use super::replay::{START_MAX, STOP_MAX, transactions_of};
 use super::running::RunningMysql;
-use super::server::MysqlServer;
+use super::server::{MysqlHost, MysqlServer};
+use super::still::copy_tree;
 use super::tools::{option, run_beside};
+use super::writes::WAIT;
 use crate::error::EngineError;
 use crate::process::blocking;
 
@@ -30,26 +33,23 @@ const CLONE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 impl RunningMysql {
     /// Why the server cannot be copied while it works; none when it can.
-    pub(super) async fn lacks_for_hot_copy(
+    pub(crate) async fn lacks_for_hot_copy(
         &self,
-        to: &MysqlServer,
+        host: &MysqlHost,
     ) -> Result<Option<&'static str>, EngineError> {
         const PLUGIN: &str = "SELECT 1 FROM information_schema.plugins WHERE plugin_name = 'clone' AND plugin_status = 'ACTIVE'";
         if self.flavour() == Flavour::Mariadb {
-            let has_tool = to.host().install.program(MARIADB_TOOL).is_absolute();
+            let has_tool = host.install.program(MARIADB_TOOL).is_absolute();
             return Ok((!has_tool).then_some("mariadb-backup is not installed beside the server"));
         }
-        if self.session().ask(DOING, PLUGIN).await?.is_empty() {
-            return Ok(Some("the server lacks the clone plugin"));
-        }
-        let has_others = !self.tables_without_transactions().await?.is_empty();
-        Ok(has_others
-            .then_some("it has tables outside InnoDB, which MySQL's clone plugin leaves empty"))
+        let has_plugin = !self.session().ask(DOING, PLUGIN).await?.is_empty();
+        Ok((!has_plugin).then_some("the server lacks the clone plugin"))
     }
 
-    pub(super) async fn hot_copy(&self, to: CopyPlace) -> Result<(), EngineError> {
+    /// Answers for what clients may have had to wait.
+    pub(super) async fn hot_copy(&self, to: CopyPlace) -> Result<Option<Wait>, EngineError> {
         match self.flavour() {
-            Flavour::Mariadb => self.copy_by_tool(&to.server).await,
+            Flavour::Mariadb => self.copy_by_tool(&to.server).await.map(|()| None),
             Flavour::Mysql => self.copy_by_plugin(to).await,
         }
     }
@@ -78,17 +78,10 @@ impl RunningMysql {
         completed.await.map_err(EngineError::io(DOING))
     }
 
-    async fn copy_by_plugin(&self, to: CopyPlace) -> Result<(), EngineError> {
+    async fn copy_by_plugin(&self, to: CopyPlace) -> Result<Option<Wait>, EngineError> {
         let (from, data) = (self.paths().data(), to.server.paths().data());
-        let clone = format!(
-            "CLONE LOCAL DATA DIRECTORY = {}",
-            literal(&data.to_string_lossy())?
-        );
-        self.session().ask_within(CLONE_MAX, DOING, &clone).await?;
-        if !self.tables_without_transactions().await?.is_empty() {
-            let why = io::Error::other("a table outside InnoDB was created meanwhile");
-            return Err(EngineError::io(DOING)(why));
-        }
+        let aside = to.server.paths().root().join("other-tables");
+        let has_others = self.clone_with_others(&data, &aside).await?;
         // Only a server that has recovered the clone can tell which transactions it has.
         let running = to.server.launch(to.config, &to.admin_password).await?;
         running.wait_ready(START_MAX).await?;
@@ -96,11 +89,83 @@ impl RunningMysql {
         running.process().stop(STOP_MAX).await?;
         let completed = blocking(move || {
             remove_files(&data, |file| is_log(&data, file))?;
+            // That start has made those tables anew, without rows.
+            if has_others {
+                move_into(&aside, &data)?;
+            }
             let (file, bytes) = end_of(&from, &has)?;
             add_log(&from, &data, &file, bytes)
         });
-        completed.await.map_err(EngineError::io(DOING))
+        completed.await.map_err(EngineError::io(DOING))?;
+        Ok(has_others.then_some(Wait::ForOtherEngines))
     }
+
+    /// Clones InnoDB into `data`, and copies the files of other engines into `aside`. True if there are such tables.
+    ///
+    /// The plugin does not tell its moment beforehand, so those tables take no writes for all of its time.
+    async fn clone_with_others(&self, data: &Path, aside: &Path) -> Result<bool, EngineError> {
+        let (others, locks) = (self.tables_without_transactions().await?, self.session());
+        if !others.is_empty() {
+            let lock = format!("FLUSH TABLES {} WITH READ LOCK", others.join(", "));
+            for sql in [WAIT, &lock] {
+                locks.ask(DOING, sql).await?;
+            }
+        }
+        let holder = async || {
+            Ok::<_, EngineError>(text(
+                &locks.ask(DOING, "SELECT CONNECTION_ID() AS id").await?,
+                "id",
+            ))
+        };
+        let held_by = holder().await?;
+        let clone = format!(
+            "CLONE LOCAL DATA DIRECTORY = {}",
+            literal(&data.to_string_lossy())?
+        );
+        self.session().ask_within(CLONE_MAX, DOING, &clone).await?;
+        if !others.is_empty() {
+            let (from, to) = (self.paths().data(), aside.to_owned());
+            let copied =
+                blocking(move || copy_tree(&from, &to, |path| !is_of_other_engine(&from, path)));
+            copied.await.map_err(EngineError::io(DOING))?;
+        }
+        if holder().await? != held_by || self.tables_without_transactions().await? != others {
+            let why = io::Error::other("tables outside InnoDB were changed meanwhile");
+            return Err(EngineError::io(DOING)(why));
+        }
+        Ok(!others.is_empty())
+    }
+}
+
+/// Whether a path in a MySQL's data folder is a database, or a file of MyISAM, MERGE, ARCHIVE or CSV in one.
+fn is_of_other_engine(data: &Path, path: &Path) -> bool {
+    const ENDINGS: [&str; 7] = ["MYD", "MYI", "MRG", "ARZ", "ARM", "CSV", "CSM"];
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    if path.parent() == Some(data) {
+        return path.is_dir() && !name.starts_with('#');
+    }
+    // The logs that the server keeps as tables cannot be locked.
+    let is_server_log = path.starts_with(data.join("mysql")) && name.contains("_log.");
+    !is_server_log
+        && !name.starts_with('#')
+        && name
+            .rsplit_once('.')
+            .is_some_and(|(_, ending)| ENDINGS.contains(&ending))
+}
+
+/// Moves the files of each folder in `from` into the folder of that name in `to`.
+fn move_into(from: &Path, to: &Path) -> io::Result<()> {
+    for folder in fs::read_dir(from)? {
+        let folder = folder?;
+        for file in fs::read_dir(folder.path())? {
+            let file = file?;
+            fs::rename(
+                file.path(),
+                to.join(folder.file_name()).join(file.file_name()),
+            )?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes the notes of `mariadb-backup` from a copy. Answers the copy's place in the binary log, which one of them has.
@@ -129,19 +194,4 @@ fn remove_files(folder: &Path, goes: impl Fn(&Path) -> bool) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// The place in a server's binary log where a set of its transactions ends.
-fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
-    for name in log_files(data)?.into_iter().rev() {
-        let file = data.join(&name);
-        if set.covers(&previous(&file)?) {
-            let mut log = LogReader::open(&file)?;
-            log.seek_beyond(set)?;
-            return Ok((name, log.position()));
-        }
-    }
-    Err(io::Error::other(
-        "the binary log begins after the copy's last transaction",
-    ))
 }

@@ -35,6 +35,15 @@ pub struct BinlogFile {
     pub early_bytes: u64,
 }
 
+/// Where a replay ends.
+#[derive(Debug, Clone)]
+pub(super) enum Until {
+    /// At a moment; without one, at the log's end.
+    Moment(Option<UnixMillis>),
+    /// Before the first transaction that is not in the set.
+    Seen(GtidSet),
+}
+
 /// The relay logs that bring a copy to a moment.
 #[derive(Debug)]
 pub(super) struct Relay {
@@ -43,6 +52,8 @@ pub(super) struct Relay {
     stem: &'static str,
     /// The times of transactions that came after the moment, in the present leg.
     late_us: Range<u64>,
+    /// The transactions that may be written, where not the time decides.
+    seen: Option<GtidSet>,
     /// The names of the files, in order.
     pub(super) files: Vec<String>,
     /// The transactions that the copy has once they are applied.
@@ -62,17 +73,22 @@ enum Left {
 
 impl Relay {
     /// Writes the relay logs for a copy that has the transactions `has` into `folder`, and removes each file of `legs` that is used
-    /// up. Without a moment all of the log counts. Blocks.
+    /// up. Blocks.
     pub(super) fn write(
         (folder, stem): (&Path, &'static str),
         legs: &[BinlogLeg],
         has: GtidSet,
-        to: Option<UnixMillis>,
+        until: Until,
     ) -> io::Result<Relay> {
+        let (to, seen) = match until {
+            Until::Moment(to) => (to, None),
+            Until::Seen(seen) => (None, Some(seen)),
+        };
         let mut relay = Relay {
             folder: folder.to_owned(),
             stem,
             late_us: 0..0,
+            seen,
             files: Vec::new(),
             reached: has,
             rollbacks: 0,
@@ -127,14 +143,13 @@ impl Relay {
                 Some(Event::Begin(begun)) => {
                     let lacks = |set: &GtidSet| !set.contains(&begun.server, begun.number);
                     is_wanted = !self.reached.contains(&begun.server, begun.number);
+                    let is_late =
+                        log.position() >= file.early_bytes && self.late_us.contains(&begun.time_us);
                     if of_next_leg.is_some_and(lacks) {
                         break Left::ForNextLeg;
                     } else if of_next_file.is_some_and(lacks) {
                         break Left::ForNextFile;
-                    } else if is_wanted
-                        && log.position() >= file.early_bytes
-                        && self.late_us.contains(&begun.time_us)
-                    {
+                    } else if is_wanted && (is_late || self.seen.as_ref().is_some_and(lacks)) {
                         break Left::AtMoment;
                     } else if is_wanted {
                         self.count(&begun);

@@ -14,9 +14,10 @@ use super::events::wake_events;
 use super::flavour::Flavour;
 use super::follow::{sequence, text};
 use super::gtid_set::GtidSet;
-use super::relay::{BinlogLeg, Relay};
+use super::relay::{BinlogLeg, Relay, Until};
 use super::running::RunningMysql;
 use super::server::MysqlServer;
+use crate::checksums::Checksums;
 use crate::durable;
 use crate::error::EngineError;
 use crate::process::blocking;
@@ -72,10 +73,37 @@ impl MysqlServer {
     /// [`EngineError::Replay`] when it does not fit the data.
     pub async fn replay(
         &self,
-        mut config: MysqlConfig,
+        config: MysqlConfig,
         admin_password: &str,
         legs: Vec<BinlogLeg>,
         to: Option<UnixMillis>,
+    ) -> Result<(), EngineError> {
+        self.replay_until(config, admin_password, legs, Until::Moment(to))
+            .await
+    }
+
+    /// As [`MysqlServer::replay`], to the moment of checksums.
+    ///
+    /// # Errors
+    /// As [`MysqlServer::replay`].
+    pub async fn replay_to_checksums(
+        &self,
+        config: MysqlConfig,
+        admin_password: &str,
+        legs: Vec<BinlogLeg>,
+        sums: &Checksums,
+    ) -> Result<(), EngineError> {
+        let seen = parse_transactions(self.host().install.flavour, &sums.seen);
+        self.replay_until(config, admin_password, legs, Until::Seen(seen))
+            .await
+    }
+
+    async fn replay_until(
+        &self,
+        mut config: MysqlConfig,
+        admin_password: &str,
+        legs: Vec<BinlogLeg>,
+        until: Until,
     ) -> Result<(), EngineError> {
         config.role = MysqlRole::Writer {
             // A copy whose replay is cut short is thrown away.
@@ -88,7 +116,7 @@ impl MysqlServer {
         let running = self.launch(config, admin_password).await?;
         running.wait_ready(START_MAX).await?;
         let (data, has) = (self.paths().data(), transactions_of(&running).await?);
-        let relay = blocking(move || Relay::write((&data, RELAY_STEM), &legs, has, to)).await;
+        let relay = blocking(move || Relay::write((&data, RELAY_STEM), &legs, has, until)).await;
         let relay = relay.map_err(EngineError::io("read the archived log"))?;
         if !relay.files.is_empty() {
             self.list_relay_logs(&relay)?;
@@ -173,10 +201,15 @@ async fn has_applied(
 pub(super) async fn transactions_of(server: &RunningMysql) -> Result<GtidSet, EngineError> {
     let asked = server.ask_within(START_MAX, DOING, logged_by(server.flavour()));
     let logged = text(&asked.await?, "at").unwrap_or_default();
-    if server.flavour() == Flavour::Mysql {
-        return Ok(GtidSet::parse(&logged));
+    Ok(parse_transactions(server.flavour(), &logged))
+}
+
+/// Reads MySQL's set of transactions, or MariaDB's position.
+pub(super) fn parse_transactions(flavour: Flavour, text: &str) -> GtidSet {
+    if flavour == Flavour::Mysql {
+        return GtidSet::parse(text);
     }
     let mut set = GtidSet::default();
-    set.add(ONE_SEQUENCE, (1, sequence(&logged).unwrap_or(0)));
-    Ok(set)
+    set.add(ONE_SEQUENCE, (1, sequence(text).unwrap_or(0)));
+    set
 }

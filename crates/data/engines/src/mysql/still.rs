@@ -119,10 +119,11 @@ impl RunningMysql {
         Ok(session)
     }
 
-    /// A MySQL's tables outside InnoDB, by their quoted names, but for the logs that it keeps as tables.
+    /// A MySQL's tables with files outside InnoDB, by their quoted names, but for the logs that it keeps as tables.
     pub(super) async fn tables_without_transactions(&self) -> Result<Vec<String>, EngineError> {
         const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
-            WHERE engine NOT IN ('InnoDB', 'PERFORMANCE_SCHEMA') AND NOT (table_schema = 'mysql' AND engine = 'CSV')";
+            WHERE engine NOT IN ('InnoDB', 'PERFORMANCE_SCHEMA', 'MEMORY', 'BLACKHOLE') \
+            AND NOT (table_schema = 'mysql' AND engine = 'CSV') ORDER BY 1, 2";
         let rows = self
             .session()
             .ask("look for tables outside InnoDB", TABLES)

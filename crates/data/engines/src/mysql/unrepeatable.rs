@@ -8,7 +8,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use super::binlog::{Event, LogReader, log_files};
+use super::binlog::{LogReader, log_files};
 use super::flavour::Flavour;
 use super::running::RunningMysql;
 use super::words::Words;
@@ -38,7 +38,7 @@ const FUNCTIONS: [&str; 14] = [
     "uuid_v7",
 ];
 
-/// How far a follower's own log was looked through.
+/// How far a server's own log was looked through.
 #[derive(Debug, Clone)]
 pub(super) struct LookedThrough {
     file: String,
@@ -58,16 +58,17 @@ impl LookedThrough {
     fn go_on(&mut self, data: &Path) -> io::Result<bool> {
         let files = log_files(data)?;
         let from = files.iter().position(|file| *file == self.file);
+        let mut is_found = false;
         for file in files.into_iter().skip(from.unwrap_or(0)) {
             let start = if file == self.file { self.position } else { 0 };
             let mut log = LogReader::open(&data.join(&file))?;
             log.go_to(start)?;
-            if finds_one(&mut log, u64::MAX, 0)? {
-                return Ok(true);
-            }
+            log.each_statement(u64::MAX, 0, |statement| {
+                is_found |= is_unrepeatable(statement.text)
+            })?;
             (self.file, self.position) = (file, log.position());
         }
-        Ok(false)
+        Ok(is_found)
     }
 }
 
@@ -76,6 +77,29 @@ impl LookedThrough {
 /// # Errors
 /// [`EngineError::Io`].
 pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineError> {
+    let mark = server.paths().data().join(DIFFERS);
+    look_through(server, move |is_found| {
+        if is_found {
+            fs::File::create(&mark)?.sync_all()?;
+        }
+        Ok(mark.exists())
+    })
+    .await
+}
+
+/// Whether a server has logged such a statement since the last call, or since its start.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub async fn has_logged_unrepeatable(server: &RunningMysql) -> Result<bool, EngineError> {
+    look_through(server, Ok).await
+}
+
+/// Reads the new part of the server's log, and has `conclude` make the answer of whether such a statement is in it.
+async fn look_through(
+    server: &RunningMysql,
+    conclude: impl FnOnce(bool) -> io::Result<bool> + Send + 'static,
+) -> Result<bool, EngineError> {
     if server.flavour() == Flavour::Mysql {
         return Ok(false);
     }
@@ -83,41 +107,17 @@ pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineEr
     let before = held.clone();
     let looked = blocking(move || {
         let mut at = before.map_or_else(|| LookedThrough::nothing(&data), Ok)?;
-        let mark = data.join(DIFFERS);
-        if !mark.exists() && at.go_on(&data)? {
-            fs::File::create(&mark)?.sync_all()?;
-        }
-        Ok((at, mark.exists()))
+        let answer = conclude(at.go_on(&data)?)?;
+        Ok((at, answer))
     });
-    let (at, differs) = looked
+    let (at, answer) = looked
         .await
-        .map_err(EngineError::io("look through the applied log"))?;
+        .map_err(EngineError::io("look through the binary log"))?;
     *held = Some(at);
-    Ok(differs)
+    Ok(answer)
 }
 
-/// Whether such a statement lies between the reader's place and `end`, in a transaction with a number above `known`.
-pub(super) fn finds_one(log: &mut LogReader, end: u64, known: u64) -> io::Result<bool> {
-    let mut is_new = true;
-    while let Some(event) = log.next_event()? {
-        match event {
-            _ if log.position() >= end => break,
-            Event::Begin(begun) => is_new = begun.number > known,
-            Event::Change
-                if is_new
-                    && log
-                        .statement()?
-                        .is_some_and(|found| is_unrepeatable(found.text)) =>
-            {
-                return Ok(true);
-            }
-            _ => {}
-        }
-    }
-    Ok(false)
-}
-
-fn is_unrepeatable(statement: &[u8]) -> bool {
+pub(super) fn is_unrepeatable(statement: &[u8]) -> bool {
     let mut words = Words::of(statement).peekable();
     if words.next_if_eq("set").is_some() {
         words.find(|word| word == "for");

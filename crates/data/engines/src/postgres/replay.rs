@@ -13,9 +13,11 @@ use super::config::PostgresConfig;
 use super::controldata::{ControlData, raise_to};
 use super::position::{TimelineId, WalPosition};
 use super::running::{RunningPostgres, StopMode};
+use super::seen::Seen;
 use super::server::PostgresServer;
 use super::timelines::{Ancestry, history_file};
 use super::wal::{Backup, Survey, Wal};
+use crate::checksums::Checksums;
 use crate::error::EngineError;
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -48,14 +50,54 @@ impl PostgresServer {
     /// reason when the log does not fit.
     pub async fn replay(
         &self,
-        mut config: PostgresConfig,
+        config: PostgresConfig,
         control: &ControlData,
         to: Option<UnixMillis>,
     ) -> Result<(), EngineError> {
+        let survey = self.read_log(control, move |wal, backup| wal.survey(backup, to));
+        self.recover(config, survey.await?, to).await
+    }
+
+    /// As [`PostgresServer::replay`], to the moment of checksums. They are marked as uncertain if the log has no such place.
+    ///
+    /// # Errors
+    /// As [`PostgresServer::replay`].
+    pub async fn replay_to_checksums(
+        &self,
+        config: PostgresConfig,
+        control: &ControlData,
+        sums: &mut Checksums,
+    ) -> Result<(), EngineError> {
+        let unreached = || EngineError::Replay {
+            why: String::from("the log does not have the moment of the checksums"),
+        };
+        let seen = Seen::parse(&sums.seen).ok_or_else(unreached)?;
+        let read = self.read_log(control, move |wal, backup| {
+            Ok((wal.survey(backup, None)?, wal.last_seen(backup, &seen)?))
+        });
+        let (mut survey, last) = read.await?;
+        survey.last = Some(last.at.ok_or_else(unreached)?);
+        sums.doubt(|_| last.has_others);
+        self.recover(config, survey, None).await
+    }
+
+    async fn read_log<T: Send + 'static>(
+        &self,
+        control: &ControlData,
+        read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, EngineError> {
         let (data, consistent_at) = (self.paths().data(), control.min_recovery_end);
-        let surveyed = tokio::task::spawn_blocking(move || prepare_log(&data, consistent_at, to));
+        let read = tokio::task::spawn_blocking(move || prepare_log(&data, consistent_at, read));
         let ended = |e| EngineError::io("read the archived log")(io::Error::from(e));
-        let survey = surveyed.await.map_err(ended)??;
+        read.await.map_err(ended)?
+    }
+
+    async fn recover(
+        &self,
+        mut config: PostgresConfig,
+        survey: Survey,
+        to: Option<UnixMillis>,
+    ) -> Result<(), EngineError> {
         self.account()
             .chown_tree(&self.paths().data().join(LOG_FOLDER))?;
         config.waits_for_upstream = true;
@@ -85,12 +127,12 @@ impl PostgresServer {
     }
 }
 
-/// Completes the log's files for a server, and reads them up to the moment. Blocks.
-fn prepare_log(
+/// Completes the log's files for a server, and reads them. Blocks.
+fn prepare_log<T>(
     data: &Path,
     consistent_at: WalPosition,
-    to: Option<UnixMillis>,
-) -> Result<Survey, EngineError> {
+    read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T>,
+) -> Result<T, EngineError> {
     let folder = data.join(LOG_FOLDER);
     let failed = || EngineError::io(format!("look through {}", folder.display()));
     let newest = write_ancestors(&folder).map_err(failed())?;
@@ -105,8 +147,7 @@ fn prepare_log(
         start,
         consistent_at,
     };
-    let surveyed = Wal::new(&folder, ancestry, segment_bytes).survey(backup, to);
-    surveyed.map_err(failed())
+    read(&mut Wal::new(&folder, ancestry, segment_bytes), backup).map_err(failed())
 }
 
 /// Reads `START WAL LOCATION: 0/2000028 (file …)`.

@@ -11,6 +11,7 @@ use std::path::Path;
 use quorate_base::UnixMillis;
 
 use super::position::WalPosition;
+use super::seen::Seen;
 use super::timelines::Ancestry;
 
 const PAGE_BYTES: u64 = 8_192;
@@ -61,6 +62,15 @@ pub(super) struct Survey {
     pub(super) last: Option<WalPosition>,
     /// The highest limits that the source ran with: a server with lower ones stops replaying there.
     pub(super) limits: BTreeMap<String, u64>,
+}
+
+/// Where a log has the transactions of a snapshot.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct LastSeen {
+    /// The last commit that the snapshot sees.
+    pub(super) at: Option<WalPosition>,
+    /// Whether a commit before it is not seen, or may not be. Transactions become visible in nearly the order of the log.
+    pub(super) has_others: bool,
 }
 
 /// A log's files.
@@ -118,6 +128,35 @@ impl<'a> Wal<'a> {
             }
         }
         Ok(survey)
+    }
+
+    /// Reads the log from a backup's start to its end, for the commits that a snapshot sees. Blocks.
+    pub(super) fn last_seen(&mut self, backup: Backup, seen: &Seen) -> io::Result<LastSeen> {
+        /// Far above the time from a commit's record to its visibility.
+        const NEAR_US: u64 = 10_000_000;
+        let (mut last, mut last_us, mut has_unseen) = (LastSeen::default(), 0, false);
+        // Their records have the transaction's number beyond what is read.
+        let mut prepared_us = Vec::new();
+        let mut at = backup.start.0;
+        while let Some(record) = self.record(&mut at)? {
+            let ended_us = || {
+                record
+                    .data()
+                    .and_then(|data| number(data, 0, 8))
+                    .unwrap_or(0)
+            };
+            match record.kind() {
+                (XLOG, SWITCH) => at = at.next_multiple_of(self.segment_bytes),
+                (XACT, COMMIT_PREPARED) => prepared_us.push(ended_us()),
+                (XACT, COMMIT) if seen.has(record.transaction()) => {
+                    (last.at, last.has_others, last_us) = (Some(record.at), has_unseen, ended_us());
+                }
+                (XACT, COMMIT) => has_unseen = true,
+                _ => {}
+            }
+        }
+        last.has_others |= prepared_us.iter().any(|us| us.abs_diff(last_us) < NEAR_US);
+        Ok(last)
     }
 
     /// The record at `at`, which moves to the next one. None where the log ends.
@@ -190,6 +229,10 @@ impl Record {
     fn kind(&self) -> (u8, u8) {
         let (info, manager) = (self.head[16], self.head[17]);
         (manager, info & if manager == XACT { 0x70 } else { 0xF0 })
+    }
+
+    fn transaction(&self) -> u32 {
+        u32::from_ne_bytes([4, 5, 6, 7].map(|at| self.head[at]))
     }
 
     /// The start of the main data, of a record that names no pages.

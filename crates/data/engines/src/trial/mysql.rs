@@ -29,8 +29,13 @@ impl TrialBench {
             let made = async {
                 let paths = self.prepare_mysql(&folder)?;
                 install_in_place(&host, &paths, None).await?;
-                let losses = host.losses(&paths).await;
-                Ok((start(&host, paths, false).await?, losses))
+                let mut losses = host.losses(&paths).await;
+                let source = start(&host, paths, false).await?;
+                let lack = source.lacks_for_hot_copy(&host).await?;
+                losses.extend(lack.map(|why| {
+                    format!("Snapshots and new followers pause a large instance: {why}.")
+                }));
+                Ok((source, losses))
             };
             let (source, losses) = made.await.map_err(during("start"))?;
             let followed = self.follow_mysql(&host, &source).await;

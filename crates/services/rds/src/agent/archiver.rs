@@ -107,12 +107,8 @@ struct Run {
 impl Member {
     /// The moment before which all of the instance's log is archived; none where no archive waits for it.
     pub(super) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
-        let backup = self
-            .host
-            .catalog
-            .view()
-            .read::<InstanceBackup>(&self.resource_id)?;
-        let chains = backup
+        let chains = self
+            .backup()?
             .map(|backup| backup.record.chains)
             .unwrap_or_default();
         Ok(quorate_backup::open_chain(&chains).map(|chain| chain.until))

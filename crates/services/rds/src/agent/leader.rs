@@ -72,6 +72,7 @@ impl Member {
         let admin = server.admin().await?;
         keep_slots(&admin, &self.wanted_slots(look)).await?;
         self.keep_archiving(look)?;
+        self.keep_summing(look)?;
         self.keep_statistics(look, server).await?;
         self.storage_full = has_no_room(&self.paths.data());
         self.watch_data(look).await;

@@ -21,6 +21,7 @@ use crate::agent::snapshot::Taking;
 use crate::agent::starts::Starts;
 use crate::agent::statistics::Analyzing;
 use crate::agent::storage::DataWatch;
+use crate::agent::summing::Summing;
 use crate::agent::sync::SyncWatch;
 use crate::agent::upgrading::Upgrading;
 use crate::agent::versions::TakenVersion;
@@ -46,6 +47,7 @@ pub(crate) struct Engine {
     /// Whom a MariaDB was told to follow.
     pub(crate) follows: Option<Source>,
     pub(crate) archiving: Option<Archiving>,
+    pub(crate) summing: Option<Summing>,
     /// Whether it may only run while the node holds its lease.
     fenced: watch::Sender<bool>,
     keeper: AbortHandle,
@@ -74,6 +76,7 @@ impl Engine {
             reads_only: false,
             follows: None,
             archiving: None,
+            summing: None,
             fenced: sender,
             keeper: keeper.abort_handle(),
         }

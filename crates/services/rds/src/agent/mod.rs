@@ -32,6 +32,8 @@ mod starts;
 mod statistics;
 mod steps;
 mod storage;
+mod summing;
+mod suspect_log;
 mod sync;
 mod taking;
 mod trial;

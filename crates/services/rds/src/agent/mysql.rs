@@ -144,6 +144,7 @@ impl Member {
         self.storage_full = has_no_room(&self.paths.data());
         self.watch_data(look).await;
         self.keep_archiving(look)?;
+        self.keep_summing(look)?;
         self.tell_leading(look);
         if self
             .keep_upgrade(look, &Server::Mysql(server.clone()))

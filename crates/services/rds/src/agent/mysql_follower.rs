@@ -81,12 +81,13 @@ impl Member {
         };
         self.watch_data(look).await;
         // After the state was read: a standby that has applied everything is not ready before this has been looked at.
-        let differs = differs_from_source(server).await?;
+        let renewal = self.reason_to_renew(look, server, is_replica).await?;
+        let differs = renewal.is_some();
         let mut takeover = self
             .watch_takeover(look, state.filter(|_| !is_replica))
             .await?;
         takeover.waits |= differs;
-        let renewal = differs.then(|| format!("it is copied afresh: {UNREPEATABLE}"));
+        let renewal = renewal.map(|why| format!("it is copied afresh: {why}"));
         self.tell(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
@@ -103,9 +104,12 @@ impl Member {
         {
             return Ok(Progress::Done);
         }
-        if !is_replica && cannot_apply(state) {
+        if let Some(Trouble::Applying(code)) = state.and_then(|state| state.trouble)
+            && !is_replica
+        {
             // Nobody may count on what it receives: it answers no more, and the primary goes on without it.
             apply_received(server).await?;
+            self.report_stopped_applier(look, code).await?;
         }
         self.set_state(look, MemberState::Running, None).await?;
         if is_replica {
@@ -130,6 +134,20 @@ impl Member {
             return self.seed(look, upstream).await;
         }
         self.keep_receiving(look, facts, server, state).await
+    }
+
+    /// Why a follower's data is not its source's, if it is not.
+    async fn reason_to_renew(
+        &self,
+        look: &Look,
+        server: &RunningMysql,
+        is_replica: bool,
+    ) -> Result<Option<&'static str>, StepError> {
+        if differs_from_source(server).await? {
+            return Ok(Some(UNREPEATABLE));
+        }
+        let is_suspect = !is_replica && self.has_suspect_log(look)?;
+        Ok(is_suspect.then_some("the log that it applied does not give the primary's data"))
     }
 
     /// Has a follower without a stream reconnect, or begin anew where that cannot help.

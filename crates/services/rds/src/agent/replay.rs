@@ -8,6 +8,7 @@ use quorate_engines::mysql::{
 use quorate_engines::postgres::{
     self, ControlData, MemberPaths, PostgresConfig, PostgresServer, PostgresTools,
 };
+use quorate_engines::{Checksums, Comparison};
 
 use crate::agent::driver::StepError;
 use crate::agent::laid_log::{Layout, lay_log};
@@ -22,12 +23,13 @@ use crate::model::RestoreLog;
 use crate::parameters::host_memory_bytes;
 
 impl Member {
-    /// Brings the copy that lies at `place` to the moment that `log` names.
+    /// Brings the copy that lies at `place` to the moment that `log` names, or to that of checksums which were taken before it.
     pub(super) async fn replay(
         &self,
         look: &Look,
         place: &MemberPaths,
         log: &RestoreLog,
+        sums: Option<&mut Checksums>,
     ) -> Result<(), StepError> {
         let failed = |e: SnapshotError| match e {
             SnapshotError::Engine(e) => StepError::Engine(e),
@@ -44,7 +46,10 @@ impl Member {
                 let (server, config, control) = self.aside_postgres(look, place).await?;
                 // Without a transaction after it the moment is where the log ends.
                 let to = log.to.filter(|_| laid.goes_beyond);
-                Ok(server.replay(config, &control, to).await?)
+                Ok(match sums {
+                    Some(sums) => server.replay_to_checksums(config, &control, sums).await,
+                    None => server.replay(config, &control, to).await,
+                }?)
             }
             Program::Mariadb | Program::Mysql => {
                 let folder = place.root().join("binlog");
@@ -52,34 +57,46 @@ impl Member {
                 let legs = laid.map_err(failed)?.legs;
                 let (server, config) = self.aside_mysql(look, place)?;
                 let password = admin_password();
-                Ok(server.replay(config, &password, legs, log.to).await?)
+                Ok(match sums {
+                    Some(sums) => {
+                        server
+                            .replay_to_checksums(config, &password, legs, sums)
+                            .await
+                    }
+                    None => server.replay(config, &password, legs, log.to).await,
+                }?)
             }
         }
     }
 
-    /// Starts a server on the copy that lies at `place`, and has it read all that it holds.
+    /// Starts a server on the copy that lies at `place`, compares it with its source's checksums, and has it read all that it holds.
     pub(super) async fn look_through(
         &self,
         look: &Look,
         place: &MemberPaths,
-    ) -> Result<(), StepError> {
+        sums: &Checksums,
+    ) -> Result<Comparison, StepError> {
         prepare_folder(&self.host, place)?;
         match look.instance().program() {
             Program::Postgres => {
                 let (server, config, _) = self.aside_postgres(look, place).await?;
                 let running = server.start(config, None, START_TIMEOUT).await?;
+                // First, as the check changes the data.
+                let comparison = running.compare(sums).await?;
                 postgres::check_data(&running).await?;
                 running.process().kill().await;
+                Ok(comparison)
             }
             Program::Mariadb | Program::Mysql => {
                 let (server, config) = self.aside_mysql(look, place)?;
                 let running = server.launch(config, &admin_password()).await?;
                 running.wait_ready(START_TIMEOUT).await?;
+                let comparison = running.compare(sums).await?;
                 mysql::check_data(&running).await?;
                 running.process().kill().await;
+                Ok(comparison)
             }
         }
-        Ok(())
     }
 
     /// A server that nobody is told of, for the copy that lies at `place`; and that copy's control file.

@@ -81,14 +81,12 @@ impl Member {
             }
             let taken = (&mut taking.task).await.unwrap_or_else(|e| Err(e.into()));
             self.paths.discard_image()?;
-            let paused = taken.as_ref().ok().and_then(|taken| taken.paused);
+            let wait = taken.as_ref().ok().and_then(|taken| taken.wait);
             let object = taken.map(|taken| taken.object);
             self.note_taken(&taking.id, &taking.resource_id, object)
                 .await?;
-            if let Some(why) = paused {
-                let message =
-                    format!("The DB instance was paused while its data was copied: {why}");
-                look.tell(&self.host, &message, EventCategory::Backup)
+            if let Some(wait) = wait {
+                look.tell(&self.host, &wait.to_string(), EventCategory::Backup)
                     .await?;
             }
         }
@@ -173,7 +171,9 @@ impl Member {
                 } else {
                     Pausing::IfNeeded
                 };
-                let place = self.copy_place(look, &image).map_err(unprepared)?;
+                let place = self
+                    .copy_place(look, &image, snapshot)
+                    .map_err(unprepared)?;
                 Source::Mysql(Box::new((running, place, pausing)))
             }
         };
@@ -214,13 +214,19 @@ impl Member {
         Ok(objects.max_by_key(|object| object.complete_at))
     }
 
-    fn copy_place(&self, look: &Look, image: &MemberPaths) -> Result<CopyPlace, StepError> {
+    fn copy_place(
+        &self,
+        look: &Look,
+        image: &MemberPaths,
+        snapshot: &Snapshot,
+    ) -> Result<CopyPlace, StepError> {
         prepare_folder(&self.host, image)?;
         let (server, config) = self.aside_mysql(look, image)?;
         Ok(CopyPlace {
             server,
             config,
             admin_password: admin_password(),
+            keeps_log: snapshot.replica.is_some(),
         })
     }
 
@@ -281,7 +287,7 @@ impl Member {
     pub(crate) async fn lay_down(&self, look: &Look, restore: &Restore) -> Result<(), StepError> {
         let place = self.fetch(restore).await?;
         if let Some(log) = &restore.log {
-            self.replay(look, &place, log).await?;
+            self.replay(look, &place, log, None).await?;
         }
         Ok(self.paths.take_image()?)
     }

@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use quorate_archive::Archive;
 use quorate_base::UnixMillis;
 use quorate_engines::image;
-use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql};
+use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql, Wait};
 use quorate_engines::postgres::{BackupPipe, MemberPaths, PostgresTools, Upstream};
 
 use crate::agent::snapshot::SnapshotError;
@@ -57,7 +57,7 @@ pub(super) struct Attempt {
 pub(super) struct Taken {
     pub(super) object: SnapshotObject,
     /// Why clients had to wait for it, where that was long.
-    pub(super) paused: Option<&'static str>,
+    pub(super) wait: Option<Wait>,
 }
 
 impl Attempt {
@@ -65,13 +65,13 @@ impl Attempt {
         match source {
             Source::Postgres(source) => Ok(Taken {
                 object: self.take_postgres(*source).await?,
-                paused: None,
+                wait: None,
             }),
             Source::Mysql(source) => {
                 let (server, to, pausing) = *source;
-                let paused = server.copy(to, pausing).await?;
+                let wait = server.copy(to, pausing).await?;
                 let object = self.store_folder().await?;
-                Ok(Taken { object, paused })
+                Ok(Taken { object, wait })
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Trial restores: the newest backup is restored aside, read through and thrown away, so that it is known to be of use.
+//! Trial restores: the newest backup is restored aside, compared with its source, read through and thrown away, so that it is known to be of use.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -7,20 +7,26 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, retry};
-use quorate_engines::EngineError;
 use quorate_engines::postgres::MemberPaths;
+use quorate_engines::{Checksums, Comparison, EngineError};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::agent::summing;
 use crate::events::instance_event;
-use crate::model::{EventCategory, InstanceBackup, Proved, Restore, Trial};
+use crate::model::{
+    ChecksumOutcome, EventCategory, InstanceBackup, Proved, Restore, SuspectLog, TakenChecksums,
+    Trial,
+};
 
 /// Longest time between two looks at the catalog.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// The folder beside the members' in which copies are tried.
 const FOLDER: &str = "trials";
+/// How many tables that differ an event names.
+const NAMED_MAX: usize = 5;
 
 /// Makes the trial restores that the catalog asks of this node, one at a time, for ever.
 pub(super) async fn run_trials(host: &Arc<AgentHost>) {
@@ -41,11 +47,21 @@ pub(super) async fn run_trials(host: &Arc<AgentHost>) {
                 .trial
                 .clone()
                 .filter(|trial| trial.node == host.config.node)?;
-            Some((backup.id.clone(), trial.restore.clone()?, trial))
+            let outcome = backup
+                .record
+                .checksums
+                .clone()
+                .and_then(|order| order.outcome);
+            Some((backup.id.clone(), trial.restore.clone()?, trial, outcome))
         };
-        if let Some((resource_id, restore, trial)) = backups.iter().find_map(own) {
-            let tried = try_restore(host, &resource_id, &restore).await;
-            if let Err(error) = note(host, &resource_id, &trial, tried).await {
+        if let Some((resource_id, restore, trial, outcome)) = backups.iter().find_map(own) {
+            let sums = match &outcome {
+                Some(ChecksumOutcome::Taken(taken)) => Ok(taken),
+                Some(ChecksumOutcome::Failed(why)) => Err(why.as_str()),
+                None => Err("a node of an earlier version has asked for none"),
+            };
+            let tried = try_restore(host, &resource_id, &restore, sums.ok()).await;
+            if let Err(error) = note(host, &resource_id, &trial, sums, tried).await {
                 tracing::warn!(resource = %resource_id, %error, "the result of a trial restore was not recorded");
                 tokio::time::sleep(LOOK_EVERY).await;
             }
@@ -58,12 +74,13 @@ pub(super) async fn run_trials(host: &Arc<AgentHost>) {
     }
 }
 
-/// Restores a backup aside, and looks through it.
+/// Restores a backup aside, compares it, and looks through it.
 async fn try_restore(
     host: &Arc<AgentHost>,
     resource_id: &str,
     restore: &Restore,
-) -> Result<(), StepError> {
+    taken: Option<&TakenChecksums>,
+) -> Result<Comparison, StepError> {
     let Some(look) = Look::at(&host.catalog, resource_id)? else {
         return Err(StepError::Host(String::from(
             "the DB instance no longer exists",
@@ -83,15 +100,50 @@ async fn try_restore(
     let member = Member::new(host.clone(), resource_id, paths);
     let tried = async {
         member.prepare_folder()?;
+        let mut sums = Checksums::default();
+        if let (Some(taken), Some(archive)) = (taken, &host.archive) {
+            let fetched = summing::fetch(archive, &taken.object).await;
+            sums = fetched.map_err(|e| StepError::Host(e.to_string()))?;
+        }
         let place = member.fetch(restore).await?;
         if let Some(log) = &restore.log {
-            member.replay(&look, &place, log).await?;
+            let to = taken.map(|_| &mut sums);
+            member.replay(&look, &place, log, to).await?;
         }
-        member.look_through(&look, &place).await
+        member.look_through(&look, &place, &sums).await
     };
     let tried = tried.await;
     emptied()?;
     tried
+}
+
+/// What was compared, for users.
+fn compared(comparison: &Comparison, sums: Result<&TakenChecksums, &str>) -> String {
+    if let Err(why) = sums {
+        return format!("It was not compared with checksums of the source: {why}");
+    }
+    let share = if comparison.is_whole {
+        "all"
+    } else {
+        "this turn's share"
+    };
+    let (equal, left_out) = (comparison.equal, comparison.left_out);
+    format!(
+        "Compared with the source ({share} of the data): tables equal {equal}, too busy or slow to compare {left_out}"
+    )
+}
+
+fn difference(comparison: &Comparison) -> Option<String> {
+    let named = comparison.different.iter().take(NAMED_MAX);
+    let named = named.map(String::as_str).collect::<Vec<_>>().join(", ");
+    let more = match comparison.different.len() {
+        0 => return None,
+        1..=NAMED_MAX => String::new(),
+        all => format!(" and {} more tables", all - NAMED_MAX),
+    };
+    Some(format!(
+        "the restored data differs from the source in {named}{more}. Restores to earlier times and read replicas may differ too"
+    ))
 }
 
 /// Writes what came of a trial, unless another one has taken its place.
@@ -99,24 +151,31 @@ async fn note(
     host: &AgentHost,
     resource_id: &str,
     trial: &Trial,
-    tried: Result<(), StepError>,
+    sums: Result<&TakenChecksums, &str>,
+    tried: Result<Comparison, StepError>,
 ) -> Result<(), CatalogError> {
     let now = UnixMillis::now();
     let took_ms = now.millis_since(trial.began);
-    let failure = tried.err().map(|error| error.reason());
-    let (message, category) = match &failure {
-        None => (
+    let differs = tried.as_ref().ok().and_then(difference);
+    let verdict = match (&tried, &differs) {
+        (Err(error), _) => Err(error.reason()),
+        (_, Some(how)) => Err(how.clone()),
+        (Ok(comparison), None) => Ok(compared(comparison, sums)),
+    };
+    let (message, category) = match &verdict {
+        Ok(compared) => (
             format!(
-                "The newest backup was restored for a test in {} s: its data is intact",
+                "The newest backup was restored for a test in {} s: its data is intact. {compared}",
                 took_ms.div_ceil(1_000)
             ),
             EventCategory::Backup,
         ),
-        Some(why) => (
+        Err(why) => (
             format!("The newest backup could not be restored for a test: {why}"),
             EventCategory::Failure,
         ),
     };
+    let failure = verdict.err();
     tracing::info!(resource = %resource_id, message, "a trial restore has finished");
     retry(|| async {
         let Some(stored) = host.catalog.read::<InstanceBackup>(resource_id).await? else {
@@ -131,11 +190,27 @@ async fn note(
             failure: failure.clone(),
             ..trial.clone()
         });
+        record.drop_checksums(resource_id);
+        if let (Ok(taken), Ok(_)) = (sums, &tried) {
+            record.rotation.clone_from(&taken.next);
+        }
+        let look = Look::at(&host.catalog, resource_id)?;
+        if let Some(instance) = look
+            .as_ref()
+            .map(Look::instance)
+            .filter(|_| differs.is_some())
+        {
+            let standby = instance.topology.standby();
+            record.suspect = Some(SuspectLog {
+                since: now,
+                standby: standby.and_then(|(node, _)| instance.copy_name(node)),
+            });
+        }
         if failure.is_none() {
             record.proved = Some(Proved { at: now, took_ms });
         }
         let mut txn = Txn::new().replace(&stored, &record);
-        if let Some(look) = Look::at(&host.catalog, resource_id)? {
+        if let Some(look) = look {
             let (id, event) =
                 instance_event(now, &host.config.owner, look.id(), &message, category);
             txn = txn.put(&id, &event);

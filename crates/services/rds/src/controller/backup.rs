@@ -97,6 +97,7 @@ pub(super) fn plan_logs(world: &World) -> Vec<Plan> {
 fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
     let mut record = backup.record.clone();
     record.archiver = None;
+    record.drop_checksums(&backup.id);
     if let Some(chain) = record.chains.last_mut() {
         chain
             .ended

@@ -6,6 +6,7 @@ use crate::catalogue::major_of;
 use crate::controller::backup::automated;
 use crate::controller::world::World;
 use crate::decide::backup::choose_restore;
+use crate::decide::trial::{TrialStep, decide_trial};
 use crate::model::{Instance, InstanceBackup, Status, Trial};
 
 /// A trial that goes on for longer is given up.
@@ -22,12 +23,14 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
     {
         let is_lost = !world.roster.is_alive(&trial.node)
             || world.now.millis_since(trial.began) > TRIAL_MAX_MS;
-        let over = Trial {
+        let mut record = backup.record.clone();
+        record.drop_checksums(&backup.id);
+        record.trial = Some(Trial {
             restore: None,
             failure: Some(format!("node {} did not finish it", trial.node)),
             ..trial.clone()
-        };
-        return is_lost.then(|| plan(stored, backup, over, "a trial restore is abandoned"));
+        });
+        return is_lost.then(|| plan(stored, backup, &record, "a trial restore is abandoned"));
     }
     let every_ms = world.config.backup_trial_every_ms;
     let last = backup
@@ -40,38 +43,50 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
         return None;
     }
     let (id, log) = (&stored.record.resource_id, &backup.record);
-    let days = stored.record.settings.backup_retention_days;
-    let newest = choose_restore(id, log, &automated(world, id), days, None, world.now);
-    let newest = newest.ok()?;
+    let (days, own) = (
+        stored.record.settings.backup_retention_days,
+        automated(world, id),
+    );
+    let choose = |to| choose_restore(id, log, &own, days, to, world.now);
     // One of before an upgrade to another major version is tried no more: the next snapshot is taken at once.
-    let base = world.snapshots.get(&newest.snapshot)?;
+    let base = world.snapshots.get(&choose(None).ok()?.snapshot)?;
     let versions =
         [&stored.record.settings, &base.record.settings].map(|s| major_of(&s.engine_version));
     if versions[0] != versions[1] {
         return None;
     }
-    let trial = Trial {
-        node: place(world, &stored.record)?,
-        began: world.now,
-        restore: Some(newest),
-        failure: None,
+    let (mut record, epoch) = (log.clone(), stored.record.topology.epoch);
+    let what = match decide_trial(log.checksums.as_ref(), epoch, choose, every_ms, world.now)? {
+        TrialStep::Order(order) => {
+            if order.outcome.is_none() {
+                record.drop_checksums(id);
+            }
+            record.checksums = Some(order);
+            String::from("the request for a trial's checksums is updated")
+        }
+        TrialStep::Begin(restore) => {
+            let node = place(world, &stored.record)?;
+            let what = format!("its newest backup is restored for a test on {node}");
+            record.trial = Some(Trial {
+                node,
+                began: world.now,
+                restore: Some(restore),
+                failure: None,
+            });
+            what
+        }
     };
-    let what = format!("its newest backup is restored for a test on {}", trial.node);
-    Some(plan(stored, backup, trial, &what))
+    Some(plan(stored, backup, &record, &what))
 }
 
 fn plan(
     stored: &Stored<Instance>,
     backup: &Stored<InstanceBackup>,
-    trial: Trial,
+    record: &InstanceBackup,
     what: &str,
 ) -> Plan {
-    let record = InstanceBackup {
-        trial: Some(trial),
-        ..backup.record.clone()
-    };
     Plan {
-        txn: Txn::new().replace(backup, &record).require(stored),
+        txn: Txn::new().replace(backup, record).require(stored),
         what: format!("{}: {what}", stored.id),
     }
 }

@@ -135,6 +135,13 @@ pub fn decide_backup<'s>(
     let began = automated.iter();
     let began = began.map(|(_, s)| (s.created_at, s.status == SnapshotStatus::Failed));
     let window = &instance.settings.backup_window;
+    // Later moments must not depend on what a trial could not restore, or a standby could not apply.
+    let failed = log.trial.as_ref().filter(|trial| trial.failure.is_some());
+    let suspect_since = log.suspect.as_ref().map(|suspect| suspect.since);
+    let doubted = failed.map(|trial| trial.began).max(suspect_since);
+    if doubted.is_some_and(|doubted| began.clone().all(|(at, _)| at < doubted)) {
+        return Some(BackupStep::Take);
+    }
     let is_due = if open_chain(&log.chains).is_some() {
         is_base_due(&log.chains, &bases, began.max(), window, now)
     } else {

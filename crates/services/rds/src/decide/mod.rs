@@ -15,4 +15,5 @@ pub mod second;
 pub mod storage;
 pub mod stream;
 pub mod sync;
+pub mod trial;
 pub mod upgrade;

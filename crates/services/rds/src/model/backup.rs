@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use quorate_backup::{ArchivedFile, LogChain, LogRun};
-use quorate_base::{Epoch, NodeId, UnixMillis};
+use quorate_base::{Epoch, UnixMillis};
 use quorate_control::Record;
+use quorate_engines::Rotation;
 use quorate_engines::mysql::BinlogPlace;
 use quorate_engines::postgres::WalPlace;
 
-use crate::model::{Restore, Settings};
+use crate::model::{ChecksumOrder, Proved, Restore, Settings, Trial};
 
 /// How much of an instance's log was archived, in bytes over all of its life. An engine's own places begin anew, or go back
 /// a little, with each promotion.
@@ -57,28 +58,24 @@ pub struct InstanceBackup {
     /// When that last went well.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proved: Option<Proved>,
+    /// The checksums for the trial that is due or under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checksums: Option<ChecksumOrder>,
+    /// Where the next checksums begin, of data that is too large for one run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rotation: Option<Rotation>,
+    /// The last time that the log was found not to give the primary's data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspect: Option<SuspectLog>,
 }
 
-/// A restore that is made to be looked through and thrown away.
+/// Log that does not give the primary's data, by a trial or by a standby that stopped at it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Trial {
-    /// The node that makes it.
-    pub node: NodeId,
-    /// When it was asked for.
-    pub began: UnixMillis,
-    /// What is restored; none once it is over.
-    pub restore: Option<Restore>,
-    /// Why it failed, once it has.
-    pub failure: Option<String>,
-}
-
-/// A restore that went well, and whose data is whole.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Proved {
-    /// When it was over.
-    pub at: UnixMillis,
-    /// How long it took.
-    pub took_ms: u64,
+pub struct SuspectLog {
+    /// When that was found. Later restores need a snapshot from after this.
+    pub since: UnixMillis,
+    /// The name of the standby's copy, which applied the same log and is replaced.
+    pub standby: Option<String>,
 }
 
 /// An instance whose automated backups are kept once it is deleted.
@@ -143,6 +140,13 @@ impl InstanceBackup {
     #[must_use]
     pub fn open_trial(&self) -> Option<&Restore> {
         self.trial.as_ref()?.restore.as_ref()
+    }
+
+    /// Lets the present checksums go, with their objects.
+    pub fn drop_checksums(&mut self, resource_id: &str) {
+        let order = self.checksums.take();
+        self.going
+            .extend(order.map(|order| order.folder(resource_id)));
     }
 
     /// Counts a file of the log, with which a chain begins where none goes on. False when it does not follow.

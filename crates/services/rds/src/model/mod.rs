@@ -20,14 +20,13 @@ mod storage;
 mod subnet_group;
 mod topology;
 mod transitions;
+mod trial;
 mod upgrade;
 mod verifier;
 
 pub(crate) use archive::ArchiveNotice;
 pub use archive::ArchiveReport;
-pub use backup::{
-    Archiver, InstanceBackup, LogOffset, LogPlace, Proved, RestoreLog, Retained, Trial,
-};
+pub use backup::{Archiver, InstanceBackup, LogOffset, LogPlace, RestoreLog, Retained, SuspectLog};
 pub use cluster_form::{
     ClusterForm, ClusterInstance, cluster_named, id_of_cluster, name_told, told_of_cluster,
 };
@@ -45,6 +44,7 @@ pub use status::Status;
 pub use storage::StorageState;
 pub use subnet_group::SubnetGroup;
 pub use topology::{Failover, Member, MemberState, Role, Topology};
+pub use trial::{ChecksumOrder, ChecksumOutcome, Proved, TakenChecksums, Trial};
 pub use upgrade::{MajorUpgrade, UpgradeStage};
 pub use verifier::PasswordVerifier;
 

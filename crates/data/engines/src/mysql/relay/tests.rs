@@ -33,7 +33,12 @@ fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Ve
     let legs: Vec<BinlogLeg> = legs.iter().map(leg).collect();
     let mut set = GtidSet::default();
     set.add(ONE_SEQUENCE, (1, has));
-    let relay = Relay::write((folder.path(), "relay"), &legs, set, to_ms.map(UnixMillis))?;
+    let relay = Relay::write(
+        (folder.path(), "relay"),
+        &legs,
+        set,
+        Until::Moment(to_ms.map(UnixMillis)),
+    )?;
     let (mut found, mut changes) = (Vec::new(), 0);
     for name in relay.files {
         let mut log = LogReader::open(&folder.path().join(name))?;

@@ -48,7 +48,24 @@ impl Log {
         self.0.resize(usize::try_from(length).unwrap(), 0);
     }
 
+    fn commit_of(&mut self, transaction: u32) -> WalPosition {
+        let at = self.commit(100);
+        let field = usize::try_from(at.0).unwrap() + 4;
+        self.0[field..field + 4].copy_from_slice(&transaction.to_ne_bytes());
+        at
+    }
+
     fn survey(&self, second: u64) -> Survey {
+        let to = Some(UnixMillis(YEAR_2000_MS + second * 1_000));
+        self.read(|wal, backup| wal.survey(backup, to))
+    }
+
+    fn last_seen(&self, snapshot: &str) -> (Option<WalPosition>, bool) {
+        let last = self.read(|wal, backup| wal.last_seen(backup, &Seen::parse(snapshot).unwrap()));
+        (last.at, last.has_others)
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T>) -> T {
         let folder = tempfile::tempdir().unwrap();
         let ancestry = Ancestry::parse("", TimelineId(1)).unwrap();
         let mut whole = Log(self.0.clone());
@@ -61,10 +78,19 @@ impl Log {
             start: WalPosition(40),
             consistent_at: WalPosition(0),
         };
-        let to = Some(UnixMillis(YEAR_2000_MS + second * 1_000));
-        let mut wal = Wal::new(folder.path(), ancestry, SEGMENT);
-        wal.survey(backup, to).unwrap()
+        read(&mut Wal::new(folder.path(), ancestry, SEGMENT), backup).unwrap()
     }
+}
+
+#[test]
+fn a_snapshot_has_a_place_unless_it_sees_commits_in_another_order() {
+    let mut log = Log::default();
+    let [_, twelve, _, thirteen] = [10, 12, 11, 13].map(|number| log.commit_of(number));
+    assert_eq!(log.last_seen("11:13:11"), (Some(twelve), false));
+    assert_eq!(log.last_seen("11:14:11"), (Some(thirteen), true));
+    assert_eq!(log.last_seen("9:9:"), (None, false));
+    log.add((XACT, COMMIT_PREPARED), &101_000_000_u64.to_ne_bytes());
+    assert_eq!(log.last_seen("14:14:"), (Some(thirteen), true));
 }
 
 #[test]

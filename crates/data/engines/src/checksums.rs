@@ -1,0 +1,127 @@
+//! Checksums of a server's tables at one moment, which a copy that is restored to that moment must repeat.
+//!
+//! A large database is read by rotation: each run takes what its time allows, and says where the next one goes on.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+/// What a server had at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checksums {
+    /// The transactions that the moment has, in the engine's words.
+    pub(crate) seen: String,
+    pub(crate) parts: Vec<Part>,
+    /// Tables that could not be read, as they were locked or took too long.
+    pub(crate) unread: BTreeSet<String>,
+    /// Whether the run began with the first table.
+    pub(crate) is_from_start: bool,
+    /// Where the next run goes on; none once the last table was read.
+    pub next: Option<Rotation>,
+}
+
+/// Some rows of a table, or its storage engine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Part {
+    pub(crate) database: String,
+    pub(crate) table: String,
+    /// A query for one text.
+    pub(crate) query: String,
+    pub(crate) answer: String,
+    /// False if a change close to the moment may give a faithful copy another answer.
+    pub(crate) is_certain: bool,
+}
+
+/// A place in the order of all tables.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rotation {
+    pub(crate) database: String,
+    pub(crate) table: String,
+    /// The first page or key of the table that is not read yet.
+    pub(crate) from: Option<String>,
+}
+
+/// How a copy compares with its source.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Comparison {
+    /// How many tables are equal, as far as they were read.
+    pub equal: usize,
+    /// The names of the tables that differ.
+    pub different: BTreeSet<String>,
+    /// How many tables were too busy or too slow to compare.
+    pub left_out: usize,
+    /// Whether the run went from the first table to the last.
+    pub is_whole: bool,
+}
+
+impl Part {
+    fn name(&self) -> String {
+        format!("{}.{}", self.database, self.table)
+    }
+}
+
+impl Checksums {
+    /// Compares a copy's answers, one for each part: none where it refused the query.
+    pub(crate) fn compare(&self, answers: &[Option<String>]) -> Comparison {
+        assert_eq!(answers.len(), self.parts.len(), "each part is answered");
+        let (mut different, mut left_out) = (BTreeSet::new(), self.unread.clone());
+        for (part, answer) in self.parts.iter().zip(answers) {
+            match answer.as_ref() == Some(&part.answer) {
+                true => false,
+                false if part.is_certain => different.insert(part.name()),
+                false => left_out.insert(part.name()),
+            };
+        }
+        let all: BTreeSet<String> = self.parts.iter().map(Part::name).collect();
+        let is_equal = |name: &&String| !different.contains(*name) && !left_out.contains(*name);
+        Comparison {
+            equal: all.iter().filter(is_equal).count(),
+            left_out: left_out.difference(&different).count(),
+            different,
+            is_whole: self.is_from_start && self.next.is_none(),
+        }
+    }
+
+    /// Marks the parts whose answers a faithful copy need not repeat.
+    pub(crate) fn doubt(&mut self, is_doubtful: impl Fn(&Part) -> bool) {
+        for part in &mut self.parts {
+            part.is_certain &= !is_doubtful(part);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_certain_part_makes_a_table_differ() {
+        let part = |table: &str| Part {
+            database: String::from("shop"),
+            table: table.to_owned(),
+            query: String::new(),
+            answer: String::from("1"),
+            is_certain: true,
+        };
+        let mut sums = Checksums {
+            parts: ["same", "late", "late", "gone", "busy", "idle"]
+                .map(part)
+                .into(),
+            unread: BTreeSet::from([String::from("shop.locked")]),
+            is_from_start: true,
+            ..Checksums::default()
+        };
+        sums.doubt(|part| ["busy", "idle"].contains(&&*part.table));
+        let answers = [Some("1"), Some("1"), Some("2"), None, Some("2"), Some("1")];
+        let expected = Comparison {
+            equal: 2,
+            different: ["shop.gone", "shop.late"].map(String::from).into(),
+            left_out: 2,
+            is_whole: true,
+        };
+        assert_eq!(
+            sums.compare(&answers.map(|a| a.map(String::from))),
+            expected
+        );
+    }
+}

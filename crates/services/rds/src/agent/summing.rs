@@ -1,0 +1,142 @@
+//! Takes the checksums that a trial restore is compared with, on the engine that leads here.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::task::JoinHandle;
+
+use quorate_archive::{Archive, ArchiveError};
+use quorate_base::{Epoch, UnixMillis};
+use quorate_control::{CatalogError, Txn, retry};
+use quorate_engines::{Checksums, EngineError, Rotation};
+
+use crate::agent::host::AgentHost;
+use crate::agent::look::Look;
+use crate::agent::member::Member;
+use crate::agent::server::Server;
+use crate::api::resource_id;
+use crate::model::{ChecksumOrder, ChecksumOutcome, InstanceBackup, TakenChecksums};
+
+/// The work on one order. Ends when it is dropped.
+pub(crate) struct Summing {
+    asked_at: UnixMillis,
+    task: JoinHandle<()>,
+}
+
+impl Drop for Summing {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SummingError {
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    #[error("the checksums have an unknown form: {0}")]
+    Form(#[from] serde_json::Error),
+}
+
+impl Member {
+    /// Has the engine that leads take checksums, if the catalog asks for them.
+    pub(crate) fn keep_summing(&mut self, look: &Look) -> Result<(), CatalogError> {
+        let backup = self
+            .backup()?
+            .map(|backup| backup.record)
+            .unwrap_or_default();
+        let order = backup.checksums.filter(|order| order.outcome.is_none());
+        let Some(engine) = self.engine.as_mut() else {
+            return Ok(());
+        };
+        let (Some(order), Some(archive)) = (order, self.host.archive.clone()) else {
+            engine.summing = None;
+            return Ok(());
+        };
+        let asked_at = order.asked_at;
+        if engine
+            .summing
+            .as_ref()
+            .is_some_and(|own| own.asked_at == asked_at)
+        {
+            return Ok(());
+        }
+        let (host, id, server) = (
+            self.host.clone(),
+            self.resource_id.clone(),
+            engine.server.clone(),
+        );
+        let epoch = look.instance().topology.epoch;
+        let task = tokio::spawn(async move {
+            let outcome = match take(&server, &archive, (&id, epoch), &order, backup.rotation).await
+            {
+                Ok(taken) => ChecksumOutcome::Taken(taken),
+                Err(error) => ChecksumOutcome::Failed(error.to_string()),
+            };
+            if let Err(error) = note(&host, &id, &order, outcome).await {
+                tracing::warn!(resource = %id, %error, "the checksums for a trial restore were not recorded");
+            }
+        });
+        engine.summing = Some(Summing { asked_at, task });
+        Ok(())
+    }
+}
+
+async fn take(
+    server: &Server,
+    archive: &Archive,
+    (id, epoch): (&str, Epoch),
+    order: &ChecksumOrder,
+    from: Option<Rotation>,
+) -> Result<TakenChecksums, SummingError> {
+    let began = UnixMillis::now();
+    let deadline = Instant::now() + Duration::from_millis(order.within_ms);
+    let sums = match server {
+        Server::Postgres(server) => server.checksums(from, deadline).await?,
+        Server::Mysql(server) => server.checksums(from, deadline).await?,
+    };
+    let ended = UnixMillis::now();
+    let object = format!("{}/{}.json", order.folder(id), resource_id("checksums"));
+    let bytes = serde_json::to_vec(&sums)?;
+    archive.store_bytes(&object.parse()?, bytes.into()).await?;
+    Ok(TakenChecksums {
+        object,
+        epoch,
+        began,
+        ended,
+        next: sums.next,
+    })
+}
+
+/// Fetches checksums that were stored here.
+pub(super) async fn fetch(archive: &Archive, object: &str) -> Result<Checksums, SummingError> {
+    let bytes = archive.fetch_bytes(&object.parse()?).await?;
+    Ok(serde_json::from_slice(&bytes)?)
+}
+
+/// Writes what came of an order, unless another one has taken its place.
+async fn note(
+    host: &Arc<AgentHost>,
+    id: &str,
+    order: &ChecksumOrder,
+    outcome: ChecksumOutcome,
+) -> Result<(), CatalogError> {
+    retry(|| async {
+        let stored = host.catalog.read::<InstanceBackup>(id).await?;
+        let Some(stored) = stored.filter(|stored| stored.record.checksums.as_ref() == Some(order))
+        else {
+            return Ok(());
+        };
+        let mut record = stored.record.clone();
+        record.checksums = Some(ChecksumOrder {
+            outcome: Some(outcome.clone()),
+            ..order.clone()
+        });
+        host.catalog
+            .commit(Txn::new().replace(&stored, &record))
+            .await
+            .map(drop)
+    })
+    .await
+}

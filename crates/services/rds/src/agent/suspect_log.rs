@@ -1,0 +1,69 @@
+//! What a standby of MySQL or MariaDB and the backups tell each other about the log that both apply.
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Stored, Txn};
+
+use crate::agent::look::Look;
+use crate::agent::member::Member;
+use crate::events::instance_event;
+use crate::model::{EventCategory, InstanceBackup, SuspectLog};
+
+impl Member {
+    /// Whether this standby has applied log that was found not to give the primary's data.
+    pub(super) fn has_suspect_log(&self, look: &Look) -> Result<bool, CatalogError> {
+        let suspect = self.backup()?.and_then(|backup| backup.record.suspect);
+        let own = look.instance().copy_name(&self.host.config.node);
+        Ok(suspect.is_some_and(|suspect| own.is_some() && suspect.standby == own))
+    }
+
+    /// Has a new snapshot taken, as a restore would stop where this standby has.
+    pub(super) async fn report_stopped_applier(
+        &self,
+        look: &Look,
+        code: u32,
+    ) -> Result<(), CatalogError> {
+        let Some(stored) = self
+            .backup()?
+            .filter(|backup| !backup.record.chains.is_empty())
+        else {
+            return Ok(());
+        };
+        if self.has_suspect_log(look)? {
+            return Ok(());
+        }
+        let now = UnixMillis::now();
+        let record = InstanceBackup {
+            suspect: Some(SuspectLog {
+                since: now,
+                standby: look.instance().copy_name(&self.host.config.node),
+            }),
+            ..stored.record.clone()
+        };
+        let message = format!(
+            "The standby could not apply the log (error {code}), and is copied afresh. Restores to times from now until the next \
+             automated snapshot may fail in the same way: that snapshot is taken at once"
+        );
+        let (id, event) = instance_event(
+            now,
+            &self.host.config.owner,
+            look.id(),
+            &message,
+            EventCategory::Backup,
+        );
+        match self
+            .host
+            .catalog
+            .commit(Txn::new().replace(&stored, &record).put(&id, &event))
+            .await
+        {
+            // The archiver came first. The next round tries again.
+            Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The record of the instance's continuous backup.
+    pub(super) fn backup(&self) -> Result<Option<Stored<InstanceBackup>>, CatalogError> {
+        self.host.catalog.view().read(&self.resource_id)
+    }
+}

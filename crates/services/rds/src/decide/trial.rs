@@ -1,0 +1,136 @@
+//! When an instance's backups are restored for a test, and to which moment.
+//!
+//! The primary takes checksums first. The trial then restores to their moment, once the archive has the log up to it.
+
+use quorate_backup::Unrestorable;
+use quorate_base::{Epoch, UnixMillis};
+
+use crate::model::{ChecksumOrder, ChecksumOutcome, Restore};
+
+/// How long the primary may read: its snapshot keeps old rows from being removed.
+const READ_MAX_MS: u64 = 120_000;
+/// How long a trial waits for checksums and for their log. A node of an earlier version takes none.
+const WAIT_MAX_MS: u64 = 600_000;
+
+/// The next step to a trial that is due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TrialStep {
+    /// This order for checksums replaces the present one.
+    Order(ChecksumOrder),
+    /// The trial begins with this restore.
+    Begin(Restore),
+}
+
+/// Decides the next step to a trial that is due every `every_ms`. `choose` gives the restore to a moment, or to the latest one.
+#[must_use]
+pub fn decide_trial(
+    order: Option<&ChecksumOrder>,
+    epoch: Epoch,
+    choose: impl Fn(Option<UnixMillis>) -> Result<Restore, Unrestorable>,
+    every_ms: u64,
+    now: UnixMillis,
+) -> Option<TrialStep> {
+    let latest = choose(None).ok()?;
+    let anew = TrialStep::Order(ChecksumOrder {
+        asked_at: now,
+        within_ms: READ_MAX_MS.min(every_ms / 4),
+        outcome: None,
+    });
+    let Some(order) = order else {
+        return Some(anew);
+    };
+    let is_late = now.millis_since(order.asked_at) > WAIT_MAX_MS;
+    let give_up = |why: &str| {
+        is_late.then(|| {
+            TrialStep::Order(ChecksumOrder {
+                outcome: Some(ChecksumOutcome::Failed(why.to_owned())),
+                ..order.clone()
+            })
+        })
+    };
+    match &order.outcome {
+        None => give_up("the primary took none"),
+        Some(ChecksumOutcome::Failed(_)) => Some(TrialStep::Begin(latest)),
+        Some(ChecksumOutcome::Taken(taken)) if taken.epoch != epoch => Some(anew),
+        Some(ChecksumOutcome::Taken(taken)) => match choose(Some(taken.ended)) {
+            Ok(restore) if restore.object.complete_at < Some(taken.began) => {
+                Some(TrialStep::Begin(restore))
+            }
+            Err(Unrestorable::TooLate(_)) => give_up("the log of their moment was not archived"),
+            // The snapshot may be later than their moment, or that lies in a gap.
+            _ => Some(anew),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{RestoreLog, SnapshotObject, TakenChecksums};
+
+    /// A snapshot of the moment 100, with log up to 200.
+    fn choose(to: Option<UnixMillis>) -> Result<Restore, Unrestorable> {
+        if to > Some(UnixMillis(200)) {
+            return Err(Unrestorable::TooLate(UnixMillis(200)));
+        }
+        Ok(Restore {
+            snapshot: String::new(),
+            object: SnapshotObject {
+                name: String::new(),
+                size_bytes: 0,
+                data_bytes: 0,
+                log_from: None,
+                complete_at: Some(UnixMillis(100)),
+            },
+            log: Some(RestoreLog {
+                of: String::new(),
+                to,
+                runs: Vec::new(),
+            }),
+        })
+    }
+
+    fn taken(epoch: u64, began: u64, ended: u64) -> Option<ChecksumOutcome> {
+        Some(ChecksumOutcome::Taken(TakenChecksums {
+            object: String::new(),
+            epoch: Epoch(epoch),
+            began: UnixMillis(began),
+            ended: UnixMillis(ended),
+            next: None,
+        }))
+    }
+
+    #[test]
+    fn a_trial_restores_to_the_moment_of_checksums_that_a_restore_can_reach() {
+        let late = WAIT_MAX_MS + 1;
+        for (outcome, now, expected) in [
+            (None, 300, "wait"),
+            (None, late, "give up"),
+            (taken(2, 110, 150), 300, "restore to Some(150)"),
+            (taken(2, 110, 250), 300, "wait"),
+            (taken(2, 110, 250), late, "give up"),
+            (taken(2, 90, 150), 300, "order"),
+            (taken(1, 110, 150), 300, "order"),
+            (
+                Some(ChecksumOutcome::Failed(String::new())),
+                300,
+                "restore to None",
+            ),
+        ] {
+            let order = ChecksumOrder {
+                asked_at: UnixMillis(0),
+                within_ms: 1,
+                outcome,
+            };
+            let step = match decide_trial(Some(&order), Epoch(2), choose, 8, UnixMillis(now)) {
+                None => String::from("wait"),
+                Some(TrialStep::Order(next)) if next.outcome.is_none() => String::from("order"),
+                Some(TrialStep::Order(_)) => String::from("give up"),
+                Some(TrialStep::Begin(restore)) => {
+                    format!("restore to {:?}", restore.log.unwrap().to.map(|to| to.0))
+                }
+            };
+            assert_eq!(step, expected, "{order:?} at {now}");
+        }
+    }
+}

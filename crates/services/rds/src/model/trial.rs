@@ -1,0 +1,74 @@
+//! Trial restores of an instance's backups, and the checksums of the source that they are compared with.
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{Epoch, NodeId, UnixMillis};
+use quorate_engines::Rotation;
+
+use crate::model::{InstanceBackup, Restore};
+
+/// A restore that is made to be looked through and thrown away.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trial {
+    /// The node that makes it.
+    pub node: NodeId,
+    /// When it was asked for.
+    pub began: UnixMillis,
+    /// What is restored; none once it is over.
+    pub restore: Option<Restore>,
+    /// Why it failed, once it has.
+    pub failure: Option<String>,
+}
+
+/// A restore that went well, and whose data is whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Proved {
+    /// When it was over.
+    pub at: UnixMillis,
+    /// How long it took.
+    pub took_ms: u64,
+}
+
+/// The request to the primary's agent for the checksums of the next trial. It stays until that trial is over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChecksumOrder {
+    /// When it was made.
+    pub asked_at: UnixMillis,
+    /// How long the primary may read.
+    pub within_ms: u64,
+    /// What came of it.
+    pub outcome: Option<ChecksumOutcome>,
+}
+
+/// What came of a request for checksums.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ChecksumOutcome {
+    /// They are in the archive.
+    Taken(TakenChecksums),
+    /// Why the trial goes without them.
+    Failed(String),
+}
+
+/// Checksums that are in the archive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TakenChecksums {
+    /// The name of their object.
+    pub object: String,
+    /// The epoch of the primary that took them. Its successor may lack its last transactions.
+    pub epoch: Epoch,
+    /// Their moment is after this.
+    pub began: UnixMillis,
+    /// And before this.
+    pub ended: UnixMillis,
+    /// Where the next ones go on.
+    pub next: Option<Rotation>,
+}
+
+impl ChecksumOrder {
+    /// Where its checksums lie in the archive.
+    #[must_use]
+    pub fn folder(&self, resource_id: &str) -> String {
+        let backups = InstanceBackup::folder(resource_id);
+        format!("{backups}/checksums/{}", self.asked_at.0)
+    }
+}
