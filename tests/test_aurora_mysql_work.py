@@ -119,6 +119,22 @@ def test_a_reader_answers_as_the_writer_does(clusters, store):
     )
 
 
+@pytest.mark.parametrize("clusters", [MysqlClusters], indirect=True, ids=["mariadb"])
+def test_a_reader_has_the_values_that_the_writer_drew_for_a_new_column(clusters, store):
+    read, reader = "select id, public_id from customers order by id", clusters.database(NAME, reader=True)
+    store.ask("create table customers (id int primary key) select seq as id from seq_1_to_3")
+    reader.wait("select count(*) from customers", 3)
+    store.ask("alter table customers add column public_id uuid not null default uuid()")
+    drawn = store.ask(read)
+
+    def has_them():
+        with reader.connect() as session:
+            return session.execute("select @@read_only") == ((1,),) and list(session.execute(read)) == drawn
+
+    until(has_them, 60, "the reader is equal", quiet=store.ERRORS)
+    store.ask("drop table customers")
+
+
 def test_a_dump_is_restored_in_a_cluster_of_its_own(clusters, store):
     dumped = run_client(clusters, store, None, "--single-transaction", "--routines", "--events")
     # Names of tables are kept in lower case there, from its beginning.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use quorate_base::Epoch;
+use quorate_base::{Epoch, UnixMillis};
 use quorate_engines::EngineError;
 use quorate_engines::postgres::MemberPaths;
 use quorate_rds::agent::{Analyzing, MemberHandle, Upgrading};
@@ -50,6 +50,10 @@ pub(super) struct Member {
     pub(super) is_current: bool,
     /// Whether its view was found without a writer: it may have what the next writer cuts off.
     pub(super) is_alone: bool,
+    /// The cluster's `unrepeatable_at` when a reader got its view.
+    pub(super) view_follows: Option<UnixMillis>,
+    /// Whether a writer has logged such a statement, and the catalog does not say so yet.
+    pub(super) has_unrepeatable: bool,
     /// Since when a reader does not stream though it could.
     pub(super) silent_since: Option<Instant>,
     /// What a writer saw of its volume's log.
@@ -83,6 +87,8 @@ impl Member {
             bootstrapped: false,
             is_current: false,
             is_alone: false,
+            view_follows: None,
+            has_unrepeatable: false,
             silent_since: None,
             failing_since: None,
             rest_until: None,

@@ -58,6 +58,12 @@ impl Member {
             self.end_all(Stop::AtOnce).await;
             return Ok(Progress::Done);
         }
+        if writer.is_some() && self.view_follows != look.cluster().unrepeatable_at {
+            tracing::info!(member = %look.name(), "the writer's log does not give its data: the reader restarts on a newer view");
+            look.change(&self.host, records::member_builds).await?;
+            self.end_all(Stop::AtOnce).await;
+            return Ok(Progress::Done);
+        }
         if let Some(writer) = writer
             && self.keep_source(&server, writer).await?
         {

@@ -158,6 +158,7 @@ impl Member {
         prepare_folder(&self.host.base, &self.paths)?;
         self.start_mount(look, mode, None).await?;
         self.is_alone = alone;
+        self.view_follows = look.cluster().unrepeatable_at;
         self.is_current = alone;
         Ok(())
     }

@@ -6,9 +6,11 @@ use tokio::time::Instant;
 
 use quorate_control::Progress;
 use quorate_engines::EngineError;
+use quorate_engines::mysql::UNREPEATABLE;
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
+use quorate_rds::model::EventCategory;
 use quorate_rds::model::ParametersApplied;
 
 use crate::agent::engine::{Part, Server};
@@ -105,6 +107,7 @@ impl Member {
         if self.crash_on_order().await || self.keep_password(look, &server).await? {
             return Ok(Progress::Done);
         }
+        self.keep_readers_equal(look, &server).await?;
         server.keep_logs().await?;
         if look.cluster().followed().is_none() {
             server
@@ -112,6 +115,26 @@ impl Member {
                 .await?;
         }
         self.keep_parameters(look, &server).await
+    }
+
+    /// Has the readers restart once the writer has logged a statement that gives each of them other values.
+    async fn keep_readers_equal(&mut self, look: &Look, server: &Server) -> Result<(), StepError> {
+        self.has_unrepeatable |= server.has_logged_unrepeatable().await?;
+        if !self.has_unrepeatable {
+            return Ok(());
+        }
+        let message = format!(
+            "Readers restart, because {UNREPEATABLE}. Replica clusters have other values in that column: create them again"
+        );
+        let told = Some((message.as_str(), EventCategory::Notification));
+        look.change_and_tell(&self.host, told, |cluster, at| {
+            let mut record = cluster.clone();
+            record.unrepeatable_at = Some(at.now);
+            Some(record)
+        })
+        .await?;
+        self.has_unrepeatable = false;
+        Ok(())
     }
 
     /// Records the version that the engine runs, where its host had another one than the record says.

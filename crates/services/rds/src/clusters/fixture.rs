@@ -119,6 +119,7 @@ pub fn cluster(members: u16) -> Cluster {
         opened: None,
         upgrades: ClusterUpgrades::default(),
         credentials_applied: Some(verifier.fingerprint()),
+        unrepeatable_at: None,
         members,
     }
 }

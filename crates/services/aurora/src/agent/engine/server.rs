@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engines::mysql::{
-    keep_configuration, keep_external_source, keep_logs, keep_up, stand_alone,
+    has_logged_unrepeatable, keep_configuration, keep_external_source, keep_logs, keep_up,
+    stand_alone,
 };
 use quorate_engines::postgres::{RunningPostgres, keep_password_users};
 use quorate_engines::{EngineError, EngineProcess, Limits};
@@ -132,6 +133,14 @@ impl Server {
         match self {
             Server::Postgres(server) => postgres::keep_up_with_functions(server).await,
             Server::Mysql(server) => keep_up(&server.running, master_user).await,
+        }
+    }
+
+    /// Whether a writer has logged a statement that no reader can repeat, since the last call.
+    pub(in crate::agent) async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError> {
+        match self {
+            Server::Postgres(_) => Ok(false),
+            Server::Mysql(server) => has_logged_unrepeatable(&server.running).await,
         }
     }
 

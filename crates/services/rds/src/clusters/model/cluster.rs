@@ -81,6 +81,9 @@ pub struct Cluster {
     pub restore: Option<ClusterRestore>,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
+    /// When the writer last logged a statement that gives each server other values. Readers from before need a newer view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unrepeatable_at: Option<UnixMillis>,
     /// Upgrades to other major versions.
     #[serde(default, skip_serializing_if = "ClusterUpgrades::is_none")]
     pub upgrades: ClusterUpgrades,

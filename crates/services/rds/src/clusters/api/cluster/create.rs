@@ -121,6 +121,7 @@ pub(crate) fn intent(
         opened: None,
         upgrades: ClusterUpgrades::default(),
         credentials_applied: None,
+        unrepeatable_at: None,
         members: BTreeMap::new(),
     })
 }
