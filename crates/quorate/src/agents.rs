@@ -79,6 +79,7 @@ pub(crate) fn aurora_agent(
         folder: folder.join("clusters"),
         transfers: folder.join("cluster-transfers"),
         backup_every: Duration::from_millis(config.aurora_backup_every_ms),
+        trial_bytes_max: config.aurora_trial_bytes,
         identity: folder.join("identity"),
         cache_bytes: config.aurora_cache_bytes,
         overlay_bytes_max: config.aurora_overlay_bytes,

@@ -95,7 +95,7 @@ pub(crate) struct Config {
     /// How long the log of an Aurora volume may wait before it goes to the archive, for restores to any moment; 0: it is
     /// not archived, and no automated snapshots are taken.
     pub(crate) aurora_backup_every_ms: u64,
-    /// Time between two restores that show that a DB instance's backups are of use; 0: there are none.
+    /// Time between two restores that show that a DB instance's or cluster's backups are of use; 0: there are none.
     pub(crate) backup_trial_every_ms: u64,
     /// Bytes that count as one GiB of a DB instance's `AllocatedStorage`: fewer to try an application against a full instance.
     pub(crate) storage_gib_bytes: u64,
@@ -110,6 +110,8 @@ pub(crate) struct Config {
     pub(crate) aurora_cache_bytes: usize,
     /// Bytes of its own pages with which a reader of Aurora's begins again over a newer view of the volume.
     pub(crate) aurora_overlay_bytes: u64,
+    /// Bytes of pages that one trial restore of an Aurora cluster compares. Trials go through a larger volume in turns.
+    pub(crate) aurora_trial_bytes: u64,
     /// Where snapshots and backups are kept: `folder = "/srv/quorate"`, or a table `[archive.s3]`. Without one it is the
     /// folder `archive` in the data folder of `quorate up`; nodes that run without `quorate up` have none, and snapshots
     /// fail there. Every node of a region must reach the same archive, and may write there.
@@ -174,6 +176,7 @@ impl Default for Config {
             aurora_group_bytes: 10 << 30,
             aurora_cache_bytes: 256 << 20,
             aurora_overlay_bytes: 4 << 30,
+            aurora_trial_bytes: 4 << 30,
             archive: None,
             file: None,
         }
@@ -261,6 +264,10 @@ impl Config {
         ensure!(
             self.aurora_group_bytes >= 1 << 20,
             "aurora_group_bytes: must be at least 1048576: a smaller size grows the volume with each file"
+        );
+        ensure!(
+            self.aurora_trial_bytes >= 1 << 20,
+            "aurora_trial_bytes: must be at least 1048576: with a smaller size, trial restores compare almost nothing"
         );
         ensure!(
             self.aurora_overlay_bytes >= 32 << 20,
@@ -403,6 +410,7 @@ mod tests {
             "aurora_backup_every_ms = 1",
             "storage_gib_bytes = 1",
             "aurora_overlay_bytes = 1",
+            "aurora_trial_bytes = 1",
             "dynamodb_split_heat_reads = 9",
             "dynamodb_split_heat_writes = 9",
         ] {

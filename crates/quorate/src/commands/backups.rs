@@ -114,12 +114,13 @@ pub(crate) async fn show_backups(args: ShowArgs) -> anyhow::Result<()> {
             let log = catalog.read::<ClusterBackup>(&record.resource_id).await?;
             let log = log.map(|log| log.record);
             let stretches = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now);
-            rows.push(BackupRow::new(
-                region.name(),
-                id,
-                record.settings.engine,
-                &stretches,
-            ));
+            let trials = log.map(|log| log.trials).unwrap_or_default();
+            rows.push(BackupRow {
+                proved_at: trials.passed.map(|passed| passed.at),
+                proved_in_ms: trials.passed.map(|passed| passed.took_ms),
+                failure: trials.failure,
+                ..BackupRow::new(region.name(), id, record.settings.engine, &stretches)
+            });
         }
         rows.extend(of_tables(region.name(), &catalog).await?);
     }

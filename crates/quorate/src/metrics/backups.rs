@@ -76,7 +76,7 @@ fn of_clusters(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), Ca
         let last = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now).pop();
         let health = BackupHealth {
             latest: Some(last.map_or(record.created_at, |stretch| stretch.latest)),
-            is_failing: None,
+            is_failing: Some(log.is_some_and(|log| log.trials.failure.is_some())),
         };
         all.insert(("db-cluster", id), health);
     }

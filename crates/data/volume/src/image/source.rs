@@ -60,6 +60,19 @@ impl PageSource {
         self.pages_read
     }
 
+    /// How many of the unread pages lie at `page` or after it.
+    #[must_use]
+    pub fn pages_from(&self, page: PageId) -> u64 {
+        let runs = self.runs.iter().filter_map(|run| run_from(*run, page));
+        runs.map(|(_, count)| count).sum()
+    }
+
+    /// Leaves out the pages before `page`.
+    pub fn skip_to(&mut self, page: PageId) {
+        let runs = self.runs.iter().filter_map(|run| run_from(*run, page));
+        self.runs = runs.collect();
+    }
+
     /// The next pages, ascending, whole, those of zeros left out; none at the end.
     ///
     /// # Errors
@@ -85,5 +98,23 @@ impl PageSource {
         let pages = wanted.into_iter().zip(read);
         let pages = pages.filter(|(_, bytes)| bytes.iter().any(|byte| *byte != 0));
         Ok(Some(pages.collect()))
+    }
+}
+
+/// The part of a run that lies at `page` or after it.
+fn run_from((first, count): (PageId, u64), page: PageId) -> Option<(PageId, u64)> {
+    let (start, end) = (first.max(page), first.0 + count);
+    (start.0 < end).then(|| (start, end - start.0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_is_cut_at_a_page() {
+        let from = |page| run_from((PageId(10), 3), PageId(page)).map(|(first, n)| (first.0, n));
+        let cut = [Some((10, 3)), Some((10, 3)), Some((12, 1)), None];
+        assert_eq!([0, 10, 12, 13].map(from), cut);
     }
 }

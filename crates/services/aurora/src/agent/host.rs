@@ -28,6 +28,8 @@ pub struct AuroraConfig {
     pub transfers: PathBuf,
     /// How long a file of log may grow before it goes to the archive.
     pub backup_every: Duration,
+    /// Bytes of pages that one trial restore compares at most.
+    pub trial_bytes_max: u64,
     /// The file of the node's identity, for mount processes.
     pub identity: PathBuf,
     /// Bytes of pages that a mount keeps in memory.

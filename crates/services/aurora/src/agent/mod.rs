@@ -19,6 +19,7 @@ mod run;
 mod steps;
 mod storage;
 mod transfer;
+mod trial;
 mod upgrade;
 mod upgraded;
 mod volumes;

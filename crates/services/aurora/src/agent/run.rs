@@ -10,7 +10,7 @@ use quorate_rds::clusters::model::Cluster;
 
 use crate::agent::host::AuroraHost;
 use crate::agent::member::Member;
-use crate::agent::{backup, transfer, volumes};
+use crate::agent::{backup, transfer, trial, volumes};
 
 /// Drives this node's members until `stop`; then stops their engines in order. What it does with a member's files waits for
 /// segments, some of them on this very node: it needs threads of its own.
@@ -27,8 +27,8 @@ pub async fn run_agent(host: Arc<AuroraHost>, stop: CancellationToken) {
     drive_all(host.base.catalog.view(), &stop, here, member).await;
 }
 
-/// Keeps this node's segments as the catalog places them, copies volumes and archives logs, for ever. It must go on while members wait for their files:
-/// those files lie on segments.
+/// Keeps this node's segments as the catalog places them, copies volumes, archives logs and runs trial restores, for ever. It must
+/// go on while members wait for their files: those files lie on segments.
 pub async fn run_segments(host: Arc<AuroraHost>) {
     tokio::join!(
         host.segments.clone().run_gossip(),
@@ -37,6 +37,7 @@ pub async fn run_segments(host: Arc<AuroraHost>) {
         transfer::run(host.clone()),
         // Behind the one that makes the folder of files on their way.
         backup::run(host.clone()),
+        trial::run(host.clone()),
     );
 }
 

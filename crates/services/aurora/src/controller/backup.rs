@@ -18,7 +18,9 @@ use quorate_volume::protocol::Lsn;
 
 use crate::controller::World;
 use crate::controller::snapshot::readers_of;
+use crate::controller::trial::plan_trial;
 use crate::decide::transfer::{ReadingWay, decide_reading};
+use crate::decide::trial::is_trusted;
 
 /// The first change that is due to a cluster's automated backups, if any is.
 pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
@@ -29,10 +31,12 @@ pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     plan_archiver(world, stored, backup)
         .or_else(|| plan_base(world, stored, backup))
         .or_else(|| plan_expiry(world, cluster, backup))
+        // After expiry, which would never have its turn between trials that follow each other at once.
+        .or_else(|| plan_trial(world, stored, backup))
 }
 
 /// Whether a cluster has a log that is to be archived.
-fn is_wanted(world: &World, cluster: &Cluster) -> bool {
+pub(super) fn is_wanted(world: &World, cluster: &Cluster) -> bool {
     world.aurora.backs_up
         && cluster.desired != Desired::Deleted
         && cluster.created
@@ -99,7 +103,7 @@ fn automated<'a>(
     })
 }
 
-fn bases(world: &World, resource_id: &str) -> Vec<Base<Lsn>> {
+pub(super) fn bases(world: &World, resource_id: &str) -> Vec<Base<Lsn>> {
     let snapshots = world.snapshots.iter();
     bases_of(snapshots.map(|s| (s.id.as_str(), &s.record)), resource_id)
 }
@@ -120,7 +124,8 @@ fn plan_base(
         let is_failed = snapshot.record.status == SnapshotStatus::Failed;
         (snapshot.record.created_at, is_failed)
     });
-    let bases = bases(world, &cluster.resource_id);
+    let mut bases = bases(world, &cluster.resource_id);
+    bases.retain(|base| is_trusted(&backup.record, base));
     let window = &cluster.settings.backup_window;
     if !is_base_due(
         &backup.record.chains,
@@ -198,7 +203,7 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
     if cluster.desired == Desired::Deleted {
         return plan_end_of_base(world, id);
     }
-    if is_restored_from(world, id) {
+    if is_restored_from(world, id) || backup.record.trials.running.is_some() {
         return None;
     }
     let days = cluster.settings.backup_retention_days;
@@ -259,6 +264,7 @@ pub(crate) fn plan_backup_removal(world: &World, backup: &Stored<ClusterBackup>)
     let left: Vec<_> = automated(world, id).collect();
     let mut record = backup.record.clone();
     record.archiver = None;
+    record.trials.running = None;
     let chains = std::mem::take(&mut record.chains);
     let runs = chains.into_iter().flat_map(|chain| chain.runs);
     record.going.extend(runs.map(|run| run.folder));

@@ -12,6 +12,7 @@ mod restore;
 mod run;
 mod snapshot;
 mod status;
+mod trial;
 mod upgrade;
 mod upkeep;
 mod volume;

@@ -9,4 +9,5 @@ pub mod quorum;
 pub mod repair;
 pub mod segments;
 pub mod transfer;
+pub mod trial;
 pub mod writer;

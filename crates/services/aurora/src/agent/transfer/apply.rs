@@ -1,4 +1,4 @@
-//! Applies archived log to a volume that is filled, up to a moment.
+//! Applies archived log to rebuilt pages, up to a moment or an LSN.
 //!
 //! Invariant: each file follows the one before, from the base on. One that is missing, damaged, or of another place ends the
 //! restore: an older state than the one that was asked for never passes for it.
@@ -9,16 +9,25 @@ use std::path::Path;
 
 use quorate_base::UnixMillis;
 use quorate_rds::clusters::model::{LogRun, RestoreSource};
-use quorate_volume::image::PageSink;
 use quorate_volume::protocol::{Lsn, VolumeId};
 use quorate_volume::redo::{RedoEntry, RedoReader};
 
 use crate::agent::transfer::error::TransferError;
+use crate::agent::transfer::rebuild::PageTarget;
+
+/// The point at which applying stops.
+#[derive(Debug, Clone, Copy)]
+enum Until {
+    /// The last moment that is not later than this time.
+    Time(UnixMillis),
+    /// This consistency point, which may lie between two moments.
+    Lsn(Lsn),
+}
 
 /// The log that a restore needs.
-pub(super) struct LogToApply<'a> {
+pub(in crate::agent) struct LogToApply<'a> {
     volume: VolumeId,
-    to: UnixMillis,
+    to: Until,
     runs: &'a [LogRun],
     pub(super) groups: u32,
 }
@@ -37,10 +46,20 @@ impl<'a> LogToApply<'a> {
         };
         Some(LogToApply {
             volume: VolumeId(resource_id.clone()),
-            to: *to,
+            to: Until::Time(*to),
             runs,
             groups: *groups,
         })
+    }
+
+    /// The log up to an LSN, for a target that has no protection groups.
+    pub(in crate::agent) fn up_to(volume: VolumeId, to: Lsn, runs: &'a [LogRun]) -> LogToApply<'a> {
+        LogToApply {
+            volume,
+            to: Until::Lsn(to),
+            runs,
+            groups: 0,
+        }
     }
 
     /// How many files there are at most.
@@ -59,7 +78,7 @@ impl<'a> LogToApply<'a> {
 pub(super) struct Applying {
     volume: VolumeId,
     page_bytes: u32,
-    to: UnixMillis,
+    to: Until,
     /// What the base has.
     base: Lsn,
     /// Up to where files were read.
@@ -89,12 +108,12 @@ impl Applying {
     }
 
     /// Applies the next file, of this number, as far as it is wanted. Blocks.
-    pub(super) fn apply(
+    pub(super) fn apply<T: PageTarget>(
         mut self,
-        mut sink: PageSink,
+        mut target: T,
         file: &Path,
         number: u64,
-    ) -> Result<(PageSink, Applying), TransferError> {
+    ) -> Result<(T, Applying), TransferError> {
         let wanted = self.look(file, number)?;
         let mut log = RedoReader::new(BufReader::new(File::open(file)?))?;
         while let Some(entry) = log.next_entry()? {
@@ -103,10 +122,10 @@ impl Applying {
             };
             let lsn = record.header.lsn;
             if lsn > self.base && Some(lsn) <= wanted {
-                sink.apply(record)?;
+                target.apply(record)?;
             }
         }
-        Ok((sink, self))
+        Ok((target, self))
     }
 
     /// Reads a file to its end, and says up to where it is wanted.
@@ -133,10 +152,11 @@ impl Applying {
                 continue;
             };
             self.read = Some(moment.lsn);
-            if moment.at > self.to {
-                self.is_over = true;
-            } else if !self.is_over {
-                wanted = Some(moment.lsn);
+            match self.to {
+                Until::Time(to) if moment.at > to => self.is_over = true,
+                Until::Lsn(to) if moment.lsn >= to => (wanted, self.is_over) = (Some(to), true),
+                _ if !self.is_over => wanted = Some(moment.lsn),
+                _ => {}
             }
         }
         Ok(wanted)
@@ -243,6 +263,18 @@ mod tests {
         let mut early = applying(5, &[15]);
         let wanted = early.look(file(VOLUME, 10, 15).path(), 0).unwrap();
         assert_eq!((wanted, early.is_over()), (None, true));
+    }
+
+    #[test]
+    fn log_is_wanted_up_to_an_lsn_whatever_the_clocks_said() {
+        let source = source(0, &[15, 20]);
+        let runs = LogToApply::of(&source).unwrap().runs;
+        let log = LogToApply::up_to(VolumeId(VOLUME.into()), Lsn(17), runs);
+        let mut log = Applying::new(&log, Lsn(12), 8_192);
+        let wanted = log.look(file(VOLUME, 10, 15).path(), 0).unwrap();
+        assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));
+        let wanted = log.look(file(VOLUME, 15, 20).path(), 0).unwrap();
+        assert_eq!((wanted, log.is_over()), (Some(Lsn(17)), true));
     }
 
     #[test]

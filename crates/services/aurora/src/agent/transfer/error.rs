@@ -38,3 +38,17 @@ pub(in crate::agent) enum TransferError {
     #[error("another attempt has taken over")]
     Overruled,
 }
+
+impl TransferError {
+    /// Whether the archive's content is at fault, so that another attempt would fail too.
+    pub(in crate::agent) fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            TransferError::Archive(ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. })
+                | TransferError::Part(PartError::Damaged(_))
+                | TransferError::Redo(RedoError::Damaged(_))
+                | TransferError::Log(_)
+                | TransferError::Manifest(_)
+        )
+    }
+}

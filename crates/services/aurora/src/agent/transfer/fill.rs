@@ -1,8 +1,5 @@
 //! Fills the volume of a cluster that is restored.
 
-use std::fs::File;
-use std::io::BufReader;
-use std::path::Path;
 use std::sync::Arc;
 
 use quorate_base::UnixMillis;
@@ -11,15 +8,15 @@ use quorate_rds::clusters::model::{Attempt, ClusterRestore, RestoreSource, RunOf
 use quorate_rds::clusters::records;
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::EventCategory;
-use quorate_volume::image::{PageSink, PageSource, PartReader};
+use quorate_volume::image::{PageSink, PageSource};
 use quorate_volume::protocol::VolumeId;
 
 use crate::agent::host::AuroraHost;
-use crate::agent::transfer::apply::{Applying, LogToApply};
+use crate::agent::transfer::apply::LogToApply;
 use crate::agent::transfer::error::TransferError;
-use crate::agent::transfer::manifest::Manifest;
 use crate::agent::transfer::patience::patiently;
 use crate::agent::transfer::progress::Subject;
+use crate::agent::transfer::rebuild::{Rebuild, blocking};
 
 /// Runs of pages between two notes of the progress.
 const NOTE_EVERY: u32 = 32;
@@ -134,44 +131,11 @@ impl Filling<'_> {
         log: Option<LogToApply<'_>>,
         attempt: &Attempt,
     ) -> Result<(), TransferError> {
-        let archive = self.host.archive_or_error()?;
-        let place = tempfile::TempDir::new_in(&self.host.config.transfers)?;
-        let file = place.path().join("manifest.json");
-        archive
-            .fetch_file(&image.manifest.parse()?, &file, None)
-            .await?;
-        let manifest = Manifest::decode(&std::fs::read(&file)?)?;
+        let rebuild = Rebuild::open(self.host, image).await?;
         let groups = log.as_ref().map_or(0, |log| log.groups);
-        let (mut sink, _following) = self.sink(attempt, manifest.groups.max(groups)).await?;
-        let files = log.as_ref().map_or(0, LogToApply::files);
-        let total = manifest.parts.len() as u64 + files;
-        for (done, part) in (1..).zip(&manifest.parts) {
-            let file = place.path().join("part.pages");
-            archive
-                .fetch_file(&part.object, &file, Some(&part.info))
-                .await?;
-            let pages = part.pages;
-            sink = blocking(move || put_part(sink, &file, pages)).await?;
-            self.host
-                .note_progress(self.subject, self.run, done, total)
-                .await?;
-        }
-        if let Some(log) = log {
-            let mut applying = Applying::new(&log, manifest.lsn, manifest.page_bytes);
-            let file = place.path().join("redo.log");
-            for (done, (name, number)) in (manifest.parts.len() as u64..).zip(log.names()) {
-                archive.fetch_file(&name.parse()?, &file, None).await?;
-                let read = file.clone();
-                (sink, applying) = blocking(move || applying.apply(sink, &read, number)).await?;
-                if applying.is_over() {
-                    break;
-                }
-                self.host
-                    .note_progress(self.subject, self.run, done, total)
-                    .await?;
-            }
-            applying.check()?;
-        }
+        let (sink, _following) = self.sink(attempt, rebuild.groups().max(groups)).await?;
+        let progress = |done, total| self.host.note_progress(self.subject, self.run, done, total);
+        let sink = rebuild.fill(sink, log, progress).await?;
         blocking(move || Ok(sink.finish()?)).await
     }
 
@@ -214,30 +178,4 @@ fn put_some(
         }
     }
     Ok((source, sink, false))
-}
-
-/// Puts the pages of a file, of which there are so many.
-fn put_part(mut sink: PageSink, file: &Path, pages: u64) -> Result<PageSink, TransferError> {
-    let mut part = PartReader::new(BufReader::new(File::open(file)?))?;
-    if part.page_bytes() as usize != sink.page_bytes() {
-        let why = "its page size differs from the volume's";
-        return Err(TransferError::Manifest(String::from(why)));
-    }
-    let mut put = 0;
-    while let Some((page, bytes)) = part.next_page()? {
-        sink.put(page, bytes)?;
-        put += 1;
-    }
-    if put != pages {
-        let why = format!("a file has {put} pages, not {pages}");
-        return Err(TransferError::Manifest(why));
-    }
-    Ok(sink)
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, TransferError> + Send + 'static,
-) -> Result<T, TransferError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.expect("copying pages does not panic")
 }

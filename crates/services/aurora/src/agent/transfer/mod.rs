@@ -11,9 +11,12 @@ mod fill;
 mod manifest;
 mod patience;
 mod progress;
+mod rebuild;
 mod run;
 mod source;
 mod take;
 
+pub(super) use apply::LogToApply;
 pub(super) use error::TransferError;
+pub(super) use rebuild::{PageTarget, Rebuild, blocking};
 pub(super) use run::run;

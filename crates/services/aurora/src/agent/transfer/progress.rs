@@ -66,7 +66,7 @@ impl AuroraHost {
     }
 
     /// The cluster with this resource id.
-    pub(super) async fn read_cluster(
+    pub(in crate::agent) async fn read_cluster(
         &self,
         resource_id: &str,
     ) -> Result<Option<Stored<Cluster>>, CatalogError> {

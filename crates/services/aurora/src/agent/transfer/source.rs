@@ -16,6 +16,7 @@ use quorate_volume::{Layout, OpenOptions, View, Volume};
 use crate::agent::host::AuroraHost;
 use crate::agent::layout::layout_of;
 use crate::agent::transfer::error::TransferError;
+use crate::agent::transfer::patience::patiently;
 
 /// How long segments may take to know what was acknowledged.
 const VIEW_WITHIN: Duration = Duration::from_secs(60);
@@ -29,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const CACHE_BYTES: usize = 4 << 20;
 
 /// Ends a task with itself.
-pub(super) struct Following(AbortHandle);
+pub(in crate::agent) struct Following(AbortHandle);
 
 impl Drop for Following {
     fn drop(&mut self) {
@@ -45,7 +46,7 @@ impl AuroraHost {
 
     /// Opens a view of a volume with all that was acknowledged. With an epoch the volume is opened at it first: nobody writes
     /// it, and segments may not know what is complete.
-    pub(super) async fn open_view(
+    pub(in crate::agent) async fn open_view(
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Option<Epoch>,
@@ -56,7 +57,23 @@ impl AuroraHost {
             None => None,
         };
         let id = rand::rng().random();
-        self.open_view_as(id, volume).await
+        let deadline = Instant::now() + VIEW_WITHIN;
+        while Instant::now() < deadline {
+            let (view, following) = self.open_view_as(id, volume).await?;
+            // The volume may have grown since its layout was read. A view reads zeros for a group that it lacks.
+            if view.groups().len() >= patiently(|| self.count_groups(volume)).await? {
+                return Ok((view, following));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        Err(TransferError::Late("the volume's layout kept changing"))
+    }
+
+    /// The volume's protection groups by the catalog's leader: no writer has used a further one.
+    async fn count_groups(&self, volume: &VolumeId) -> Result<usize, TransferError> {
+        let stored = self.base.catalog.read::<model::Volume>(&volume.0).await?;
+        let stored = stored.ok_or(TransferError::Late("the volume is not placed"))?;
+        Ok(stored.record.groups.len())
     }
 
     /// Opens a view of a volume with all that was acknowledged, under an id of its own.

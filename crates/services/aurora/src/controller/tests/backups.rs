@@ -10,6 +10,7 @@ use quorate_rds::model::Desired;
 use quorate_volume::protocol::Lsn;
 
 use super::region::Region;
+use crate::decide::trial::{TrialOutcome, apply_outcome};
 
 const ID: &str = "cluster-TEST";
 const DAY_MS: u64 = 86_400_000;
@@ -43,6 +44,19 @@ impl Region {
         region
             .change_backup(|backup| backup.chains.push(chain(0)))
             .await;
+        region
+    }
+
+    /// A region in which a trial of the first base is running. The base is three days old.
+    async fn on_trial() -> Region {
+        let mut region = Region::backed_up().await;
+        region.decide().await;
+        region.take(&region.bases()[0].id, 50, 3).await;
+        let due = |backup: &mut ClusterBackup| backup.trials.began = Some(ago(2));
+        region.change_backup(due).await;
+        region.trial_every_ms = DAY_MS;
+        region.decide().await;
+        assert!(region.backup().await.record.trials.running.is_some());
         region
     }
 
@@ -206,4 +220,65 @@ async fn nothing_is_archived_where_it_is_switched_off() {
     region.decide().await;
     assert!(!region.archiver().await.is_open());
     assert_eq!(region.bases(), []);
+}
+
+#[tokio::test]
+async fn retention_waits_for_a_trial_until_its_node_is_lost() {
+    let mut region = Region::on_trial().await;
+    let trial = region.backup().await.record.trials.running.unwrap();
+    let newer = region.bases().into_iter().find(|b| b.id != trial.base);
+    region.take(&newer.unwrap().id, 120, 2).await;
+    let status = |region: &Region| {
+        let tried = region.bases().into_iter().find(|b| b.id == trial.base);
+        tried.unwrap().record.status
+    };
+    region.decide().await;
+    assert_eq!(status(&region), SnapshotStatus::Available);
+    assert!(region.backup().await.record.going.is_empty());
+
+    region.lose(&trial.node.as_str()["us-east-1".len()..], 1);
+    region.decide().await;
+    assert_eq!(status(&region), SnapshotStatus::Deleting);
+    let trials = region.backup().await.record.trials;
+    assert_eq!((trials.running, trials.failure), (None, None));
+    assert!(region.told().iter().any(|t| t.contains("was abandoned")));
+}
+
+#[tokio::test]
+async fn a_failed_trial_is_followed_by_a_base_even_if_nothing_was_written() {
+    let mut region = Region::backed_up().await;
+    region.decide().await;
+    region.take(&region.bases()[0].id, 0, 0).await;
+    let due = |backup: &mut ClusterBackup| backup.trials.began = Some(ago(2));
+    region.change_backup(due).await;
+    region.trial_every_ms = DAY_MS;
+    region.decide().await;
+    assert_eq!(region.bases().len(), 1);
+    let fail = |backup: &mut ClusterBackup| {
+        let trial = backup.trials.running.clone().unwrap();
+        let failed = TrialOutcome::Failed("damaged".into());
+        let end = apply_outcome(backup, &trial, &failed, UnixMillis::now());
+        *backup = end.unwrap().backup;
+        // What the archiver does next.
+        backup.chains.push(chain(0));
+    };
+    region.change_backup(fail).await;
+    region.decide().await;
+    assert_eq!(region.bases().len(), 2);
+}
+
+#[tokio::test]
+async fn a_trial_ends_without_an_event_before_the_backups_of_its_cluster_go() {
+    let region = Region::on_trial().await;
+    region
+        .change(|cluster| {
+            cluster.desired = Desired::Deleted;
+            cluster.members.clear();
+        })
+        .await;
+    region.decide().await;
+    region.decide_removals().await;
+    let backup = region.backup().await.record;
+    assert!(!backup.going.is_empty() && backup.trials.running.is_none());
+    assert!(!region.told().iter().any(|told| told.contains("trial")));
 }

@@ -48,6 +48,8 @@ pub(super) struct Region {
     pub(super) filling: BTreeSet<u32>,
     /// Whether clusters are backed up.
     pub(super) backs_up: bool,
+    /// Time between two trial restores; 0: there are none.
+    pub(super) trial_every_ms: u64,
 }
 
 pub(super) fn node(name: &str) -> NodeId {
@@ -98,6 +100,7 @@ impl Region {
             detail: None,
             filling: BTreeSet::new(),
             backs_up: false,
+            trial_every_ms: 0,
         }
     }
 
@@ -275,7 +278,11 @@ impl Region {
     fn look(&self, sessions: Sessions) -> World {
         let view = self.catalog.view();
         let roster = Roster::new(view, sessions, self.away.clone()).unwrap();
-        World::look(view, roster, &config(), &self.aurora()).unwrap()
+        let config = ControllerConfig {
+            backup_trial_every_ms: self.trial_every_ms,
+            ..config()
+        };
+        World::look(view, roster, &config, &self.aurora()).unwrap()
     }
 
     fn aurora(&self) -> AuroraConfig {

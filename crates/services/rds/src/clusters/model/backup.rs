@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_control::Record;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::Attempt;
+use crate::clusters::model::{Attempt, ClusterTrials};
 
 /// A cluster's continuous backup. Id in the catalog: the cluster's resource id. It outlives the cluster until its objects
 /// are gone.
@@ -19,6 +19,9 @@ pub struct ClusterBackup {
     pub chains: Vec<LogChain>,
     /// Folders of the archive that nobody needs any more.
     pub going: BTreeSet<String>,
+    /// Its trial restores.
+    #[serde(default, skip_serializing_if = "ClusterTrials::is_none")]
+    pub trials: ClusterTrials,
 }
 
 /// A stretch of a volume's log without a gap.

@@ -13,6 +13,7 @@ mod settings;
 pub(crate) mod snapshot;
 mod status;
 mod transfer;
+mod trial;
 mod upgrade;
 mod volume;
 
@@ -33,5 +34,6 @@ pub use settings::{ClusterSettings, PendingClusterChanges};
 pub use snapshot::{ClusterSnapshot, SnapshotImage, SnapshotStatus};
 pub use status::ClusterStatus;
 pub use transfer::{Attempt, RunOf};
+pub use trial::{ClusterTrial, ClusterTrials, TrialPass};
 pub use upgrade::{ClusterUpgrade, ClusterUpgrades};
 pub use volume::{Group, OriginGroup, SegmentPlace, Volume, VolumeOrigin};

@@ -1,0 +1,145 @@
+//! Rebuilds a volume's pages from the archive: a snapshot, then the log after it. Restores and trials share this.
+
+use std::fs::File;
+use std::future::Future;
+use std::io::BufReader;
+use std::path::Path;
+
+use bytes::Bytes;
+use tempfile::TempDir;
+
+use quorate_archive::Archive;
+use quorate_rds::clusters::model::SnapshotImage;
+use quorate_volume::image::{PageSink, PartReader};
+use quorate_volume::protocol::{PageId, Record};
+
+use crate::agent::host::AuroraHost;
+use crate::agent::transfer::apply::{Applying, LogToApply};
+use crate::agent::transfer::error::TransferError;
+use crate::agent::transfer::manifest::Manifest;
+
+/// Receives rebuilt pages. All calls block.
+pub(in crate::agent) trait PageTarget: Send + 'static {
+    /// Bytes of a page.
+    fn page_bytes(&self) -> usize;
+
+    /// Stores a whole page.
+    fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), TransferError>;
+
+    /// Applies a record of the log to its page.
+    fn apply(&mut self, record: Record) -> Result<(), TransferError>;
+}
+
+impl PageTarget for PageSink {
+    fn page_bytes(&self) -> usize {
+        PageSink::page_bytes(self)
+    }
+
+    fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), TransferError> {
+        Ok(PageSink::put(self, page, bytes)?)
+    }
+
+    fn apply(&mut self, record: Record) -> Result<(), TransferError> {
+        Ok(PageSink::apply(self, record)?)
+    }
+}
+
+/// A snapshot whose list of objects has been read.
+pub(in crate::agent) struct Rebuild<'a> {
+    archive: &'a Archive,
+    /// Holds the object that is being read.
+    place: TempDir,
+    manifest: Manifest,
+}
+
+impl<'a> Rebuild<'a> {
+    pub(in crate::agent) async fn open(
+        host: &'a AuroraHost,
+        image: &SnapshotImage,
+    ) -> Result<Rebuild<'a>, TransferError> {
+        let archive = host.archive_or_error()?;
+        let place = TempDir::new_in(&host.config.transfers)?;
+        let file = place.path().join("manifest.json");
+        archive
+            .fetch_file(&image.manifest.parse()?, &file, None)
+            .await?;
+        let manifest = Manifest::decode(&std::fs::read(&file)?)?;
+        Ok(Rebuild {
+            archive,
+            place,
+            manifest,
+        })
+    }
+
+    /// The snapshot's protection groups.
+    pub(super) fn groups(&self) -> u32 {
+        self.manifest.groups
+    }
+
+    /// Hands `target` the snapshot's pages, then the log. `progress` gets the objects that are done, and their total.
+    pub(in crate::agent) async fn fill<T: PageTarget, F>(
+        self,
+        mut target: T,
+        log: Option<LogToApply<'_>>,
+        progress: impl Fn(u64, u64) -> F,
+    ) -> Result<T, TransferError>
+    where
+        F: Future<Output = Result<(), TransferError>>,
+    {
+        let (archive, manifest) = (self.archive, &self.manifest);
+        let files = log.as_ref().map_or(0, LogToApply::files);
+        let total = manifest.parts.len() as u64 + files;
+        for (done, part) in (1..).zip(&manifest.parts) {
+            let file = self.place.path().join("part.pages");
+            archive
+                .fetch_file(&part.object, &file, Some(&part.info))
+                .await?;
+            let pages = part.pages;
+            target = blocking(move || put_part(target, &file, pages)).await?;
+            progress(done, total).await?;
+        }
+        let Some(log) = log else {
+            return Ok(target);
+        };
+        let mut applying = Applying::new(&log, manifest.lsn, manifest.page_bytes);
+        let file = self.place.path().join("redo.log");
+        for (done, (name, number)) in (manifest.parts.len() as u64..).zip(log.names()) {
+            archive.fetch_file(&name.parse()?, &file, None).await?;
+            let read = file.clone();
+            (target, applying) = blocking(move || applying.apply(target, &read, number)).await?;
+            if applying.is_over() {
+                break;
+            }
+            progress(done, total).await?;
+        }
+        applying.check()?;
+        Ok(target)
+    }
+}
+
+/// Puts the pages of a file, of which there are so many.
+fn put_part<T: PageTarget>(mut target: T, file: &Path, pages: u64) -> Result<T, TransferError> {
+    let mut part = PartReader::new(BufReader::new(File::open(file)?))?;
+    if part.page_bytes() as usize != target.page_bytes() {
+        let why = "its page size differs from the volume's";
+        return Err(TransferError::Manifest(String::from(why)));
+    }
+    let mut put = 0;
+    while let Some((page, bytes)) = part.next_page()? {
+        target.put(page, bytes)?;
+        put += 1;
+    }
+    if put != pages {
+        let why = format!("a file has {put} pages, not {pages}");
+        return Err(TransferError::Manifest(why));
+    }
+    Ok(target)
+}
+
+/// Runs work on pages on a thread that may block.
+pub(in crate::agent) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, TransferError> + Send + 'static,
+) -> Result<T, TransferError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.expect("copying pages does not panic")
+}

@@ -1,0 +1,153 @@
+//! One trial: takes checksums of the volume, waits for the log, rebuilds the pages, and compares.
+
+use std::future::ready;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use quorate_rds::clusters::model::{ClusterBackup, ClusterTrial, LogRun};
+use quorate_volume::Pages;
+use quorate_volume::image::PageSource;
+use quorate_volume::protocol::{Lsn, PageId, VolumeId};
+
+use crate::agent::host::AuroraHost;
+use crate::agent::transfer::{LogToApply, Rebuild, TransferError, blocking};
+use crate::agent::trial::scratch::Scratch;
+use crate::agent::trial::share::{Share, checksum, decide_first_page};
+use crate::decide::trial::{Compared, TrialLog, TrialOutcome, decide_log};
+
+/// How long the log may take to reach the archive, beyond `aurora_backup_every_ms`.
+const ARCHIVED_WITHIN: Duration = Duration::from_secs(600);
+/// Time between two looks at the archiver's progress.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// A trial that the catalog asks of this node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Assignment {
+    pub(super) volume: VolumeId,
+    pub(super) trial: ClusterTrial,
+    /// The page after the previous trial's share.
+    pub(super) next_page: PageId,
+}
+
+/// A share of the volume at one LSN.
+struct Sample {
+    lsn: Lsn,
+    share: Share,
+    page_bytes: usize,
+    pages_max: usize,
+    /// About how many pages the whole volume has, without pages of zeros.
+    volume_pages: u64,
+}
+
+/// Runs a trial.
+pub(super) async fn try_backup(host: Arc<AuroraHost>, assignment: Assignment) -> TrialOutcome {
+    match compare(&host, &assignment).await {
+        Ok(outcome) => outcome,
+        Err(e) if e.is_damage() => TrialOutcome::Failed(e.to_string()),
+        Err(e) => TrialOutcome::Abandoned(e.to_string()),
+    }
+}
+
+async fn compare(
+    host: &Arc<AuroraHost>,
+    assignment: &Assignment,
+) -> Result<TrialOutcome, TransferError> {
+    let (volume, image) = (&assignment.volume, &assignment.trial.image);
+    let mut source = sample(host, assignment).await?;
+    let lsn = source.lsn;
+    let base = image.lsn.filter(|base| *base <= lsn);
+    let base = base.ok_or(TransferError::Late("the segments are behind the snapshot"))?;
+    let runs = wait_for_log(host, volume, base, lsn).await?;
+
+    let (folder, range) = (&host.config.transfers, source.share.range.clone());
+    let scratch = Scratch::new(folder, range, source.page_bytes, source.pages_max)?;
+    let log = LogToApply::up_to(volume.clone(), lsn, &runs);
+    let rebuild = Rebuild::open(host, image).await?;
+    let scratch = rebuild.fill(scratch, Some(log), |_, _| ready(Ok(())));
+    let scratch = scratch.await?;
+    let rebuilt = blocking(move || scratch.into_share()).await?;
+
+    source.share.end_at(rebuilt.range.end);
+    let differences = source.share.differences(&rebuilt);
+    if let Some(first) = differences.first() {
+        return Ok(TrialOutcome::Failed(format!(
+            "{} restored pages differ from the cluster's at LSN {lsn}, the first is page {first}",
+            differences.len()
+        )));
+    }
+    let pages = source.share.sums.len() as u64;
+    let percent = (pages * 100 / source.volume_pages.max(1)).min(99);
+    Ok(TrialOutcome::Passed(Compared {
+        lsn,
+        pages,
+        percent: (!source.share.is_whole()).then_some(percent),
+        next_page: source.share.next_page(),
+    }))
+}
+
+/// Takes the checksums of this trial's share. The view ends with the call, so segments keep old pages no longer than needed.
+async fn sample(host: &Arc<AuroraHost>, assignment: &Assignment) -> Result<Sample, TransferError> {
+    let (view, _following) = host.open_view(&assignment.volume, None).await?;
+    let (lsn, page_bytes) = (view.at(), view.page_bytes());
+    let pages_max = usize::try_from(host.config.trial_bytes_max / page_bytes as u64);
+    let pages_max = pages_max.unwrap_or(usize::MAX).max(1);
+    let mut source = blocking(move || Ok(PageSource::new(view)?)).await?;
+    let next = assignment.next_page;
+    let first = decide_first_page(next, source.pages(), source.pages_from(next), pages_max);
+    source.skip_to(first);
+    let mut share = Share::starting_at(first);
+    let mut zeros = 0;
+    loop {
+        let read_before = source.pages_read();
+        let sums;
+        (source, sums) = blocking(move || next_sums(source)).await?;
+        let Some(sums) = sums else {
+            break;
+        };
+        zeros += source.pages_read() - read_before - sums.len() as u64;
+        share.sums.extend(sums);
+        if share.limit(pages_max) {
+            break;
+        }
+    }
+    Ok(Sample {
+        lsn,
+        share,
+        page_bytes,
+        pages_max,
+        volume_pages: source.pages() - zeros,
+    })
+}
+
+type Sums = Vec<(PageId, u64)>;
+
+/// The checksums of the next few pages; none at the end. Blocks.
+fn next_sums(mut source: PageSource) -> Result<(PageSource, Option<Sums>), TransferError> {
+    let sums = source.next_pages()?.map(|pages| {
+        let sums = pages.iter().map(|(page, bytes)| (*page, checksum(bytes)));
+        sums.collect()
+    });
+    Ok((source, sums))
+}
+
+/// Waits until the log from `base` up to `to` is archived, and returns its runs.
+async fn wait_for_log(
+    host: &AuroraHost,
+    volume: &VolumeId,
+    base: Lsn,
+    to: Lsn,
+) -> Result<Vec<LogRun>, TransferError> {
+    let deadline = Instant::now() + host.config.backup_every + ARCHIVED_WITHIN;
+    while Instant::now() < deadline {
+        let backup = host.base.catalog.view().read::<ClusterBackup>(&volume.0)?;
+        let backup = backup.ok_or(TransferError::Overruled)?;
+        match decide_log(&backup.record, base, to) {
+            TrialLog::Archived(runs) => return Ok(runs),
+            TrialLog::NotYet => tokio::time::sleep(LOOK_EVERY).await,
+            TrialLog::Never => return Err(TransferError::Late("the chain of log has ended")),
+        }
+    }
+    Err(TransferError::Late("the log was not archived in time"))
+}

@@ -1,0 +1,86 @@
+//! The loop: this node's trials, one at a time, so that their temporary files have one bound.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Stored, Txn, retry};
+use quorate_rds::clusters::model::ClusterBackup;
+use quorate_rds::events::cluster_event;
+use quorate_volume::protocol::VolumeId;
+
+use crate::agent::host::AuroraHost;
+use crate::agent::trial::compare::{Assignment, try_backup};
+use crate::decide::trial::{TrialOutcome, apply_outcome};
+
+/// Time between two looks at the catalog.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// Runs this node's trials, for ever. A trial that the controller has ended is stopped.
+pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
+    loop {
+        let Some(assignment) = assignments(&host).into_iter().min_by_key(|a| a.trial.began) else {
+            tokio::time::sleep(LOOK_EVERY).await;
+            continue;
+        };
+        let mut task = JoinSet::new();
+        task.spawn(try_and_record(host.clone(), assignment.clone()));
+        // The node's view of the catalog shows the result a little later than it is recorded.
+        while assignments(&host).contains(&assignment) {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+fn assignments(host: &AuroraHost) -> Vec<Assignment> {
+    let backups = host.base.catalog.view().list::<ClusterBackup>();
+    let backups = backups.unwrap_or_else(|error| {
+        tracing::warn!(%error, "trial restores cannot be listed");
+        Vec::new()
+    });
+    let own = |backup: Stored<ClusterBackup>| {
+        let trials = backup.record.trials;
+        Some(Assignment {
+            volume: VolumeId(backup.id),
+            trial: trials.running.filter(|t| t.node == host.base.config.node)?,
+            next_page: trials.next_page,
+        })
+    };
+    backups.into_iter().filter_map(own).collect()
+}
+
+async fn try_and_record(host: Arc<AuroraHost>, assignment: Assignment) {
+    // A task of its own, so that a panic has a result too.
+    let mut task = JoinSet::new();
+    task.spawn(try_backup(host.clone(), assignment.clone()));
+    let outcome = task.join_next().await.expect("one task was spawned");
+    let outcome = outcome.unwrap_or_else(|e| TrialOutcome::Abandoned(e.to_string()));
+    tracing::info!(volume = %assignment.volume, ?outcome, "a trial restore has ended");
+    while let Err(error) = retry(|| record(&host, &assignment, &outcome)).await {
+        tracing::debug!(%error, "the result of a trial restore cannot be recorded yet");
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Records a result with its event, unless the trial or its cluster is gone.
+async fn record(
+    host: &AuroraHost,
+    assignment: &Assignment,
+    outcome: &TrialOutcome,
+) -> Result<(), CatalogError> {
+    let (catalog, id) = (&host.base.catalog, &assignment.volume.0);
+    let cluster = host.read_cluster(id).await?;
+    let Some((cluster, backup)) = cluster.zip(catalog.read::<ClusterBackup>(id).await?) else {
+        return Ok(());
+    };
+    let now = UnixMillis::now();
+    let Some(end) = apply_outcome(&backup.record, &assignment.trial, outcome, now) else {
+        return Ok(());
+    };
+    let owner = &host.base.config.owner;
+    let (event_id, event) = cluster_event(now, owner, &cluster.id, &end.message, end.category);
+    let txn = Txn::new().replace(&backup, &end.backup);
+    catalog.commit(txn.put(&event_id, &event)).await.map(drop)
+}

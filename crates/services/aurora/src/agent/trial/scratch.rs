@@ -1,0 +1,195 @@
+//! The rebuilt pages of a trial's range, in a temporary file without a name.
+//!
+//! Invariant: the file holds `pages_max` pages at most. The archive can have more in the range than the volume has, as after
+//! a table was dropped. The range then ends earlier, and the next trial continues there.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use bytes::{Bytes, BytesMut};
+
+use quorate_volume::protocol::{Change, PageId, Record};
+
+use crate::agent::transfer::{PageTarget, TransferError};
+use crate::agent::trial::share::{Share, checksum};
+
+/// Pages of a range. All calls block.
+pub(super) struct Scratch {
+    file: File,
+    page_bytes: usize,
+    pages_max: usize,
+    range: Range<PageId>,
+    /// The offset of each page in the file. Other pages are all zeros.
+    offsets: BTreeMap<PageId, u64>,
+    /// Offsets of discarded pages.
+    free: Vec<u64>,
+}
+
+impl Scratch {
+    pub(super) fn new(
+        folder: &Path,
+        range: Range<PageId>,
+        page_bytes: usize,
+        pages_max: usize,
+    ) -> Result<Scratch, TransferError> {
+        Ok(Scratch {
+            file: tempfile::tempfile_in(folder)?,
+            page_bytes,
+            pages_max,
+            range,
+            offsets: BTreeMap::new(),
+            free: Vec::new(),
+        })
+    }
+
+    /// The checksums of the pages, and the range that is left.
+    pub(super) fn into_share(self) -> Result<Share, TransferError> {
+        let mut bytes = vec![0; self.page_bytes];
+        let zeros = bytes.clone();
+        let mut sums = BTreeMap::new();
+        for (page, offset) in &self.offsets {
+            self.file.read_exact_at(&mut bytes, *offset)?;
+            if bytes != zeros {
+                sums.insert(*page, checksum(&bytes));
+            }
+        }
+        let range = self.range;
+        Ok(Share { range, sums })
+    }
+
+    fn write(&mut self, page: PageId, bytes: &[u8]) -> Result<(), TransferError> {
+        if let Some(offset) = self.offset_for(page) {
+            self.file.write_all_at(bytes, offset)?;
+        }
+        Ok(())
+    }
+
+    /// Finds room for a page. None if the page lies outside the range, or the range ends before it for lack of room.
+    fn offset_for(&mut self, page: PageId) -> Option<u64> {
+        if !self.range.contains(&page) {
+            return None;
+        }
+        if let Some(offset) = self.offsets.get(&page) {
+            return Some(*offset);
+        }
+        if self.offsets.len() >= self.pages_max {
+            let last = self.offsets.last_key_value().map(|(last, _)| *last);
+            self.range.end = last.map_or(page, |last| last.max(page));
+            // The page itself has no offset to give up, if it is the highest.
+            self.free.push(self.offsets.remove(&self.range.end)?);
+        }
+        let end = (self.offsets.len() * self.page_bytes) as u64;
+        let offset = self.free.pop().unwrap_or(end);
+        self.offsets.insert(page, offset);
+        Some(offset)
+    }
+}
+
+impl PageTarget for Scratch {
+    fn page_bytes(&self) -> usize {
+        self.page_bytes
+    }
+
+    fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), TransferError> {
+        self.write(page, &bytes)
+    }
+
+    fn apply(&mut self, record: Record) -> Result<(), TransferError> {
+        let page = record.page;
+        if record.change == Change::Discard {
+            self.free.extend(self.offsets.remove(&page));
+            return Ok(());
+        }
+        if record.change == Change::Mark || !self.range.contains(&page) {
+            return Ok(());
+        }
+        let mut bytes = BytesMut::zeroed(self.page_bytes);
+        if let (Change::Spans(_), Some(offset)) = (&record.change, self.offsets.get(&page)) {
+            self.file.read_exact_at(&mut bytes, *offset)?;
+        }
+        if !record.change.apply(&mut bytes) {
+            let lsn = record.header.lsn;
+            let why = format!("the record with LSN {lsn} does not fit its page");
+            return Err(TransferError::Log(why));
+        }
+        self.write(page, &bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use quorate_volume::protocol::{Lsn, RecordHeader, Span, VolumeEpoch};
+
+    use super::*;
+    use crate::agent::trial::share::END;
+
+    const PAGE_BYTES: usize = 4;
+
+    fn scratch(first: u64, pages_max: usize) -> Scratch {
+        let folder = std::env::temp_dir();
+        Scratch::new(&folder, PageId(first)..END, PAGE_BYTES, pages_max).unwrap()
+    }
+
+    fn record(page: u64, change: Change) -> Record {
+        let header = RecordHeader {
+            lsn: Lsn(7),
+            previous: Lsn(6),
+            epoch: VolumeEpoch(1),
+            consistency_point: true,
+        };
+        let page = PageId(page);
+        Record {
+            header,
+            page,
+            change,
+        }
+    }
+
+    fn span(offset: u32, byte: u8) -> Change {
+        let bytes = Bytes::from(vec![byte]);
+        Change::Spans(vec![Span { offset, bytes }])
+    }
+
+    fn change() -> impl Strategy<Value = Change> {
+        prop_oneof![
+            Just(Change::Mark),
+            Just(Change::Discard),
+            (0..3_u8, 0..=PAGE_BYTES).prop_map(|(byte, n)| Change::Image(vec![byte; n].into())),
+            (0..4_u32, 0..3_u8).prop_map(|(offset, byte)| span(offset, byte)),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn the_range_that_is_left_equals_the_volume_and_the_file_keeps_its_bound(
+            log in prop::collection::vec((0..12_u64, change()), 0..80),
+            first in 0..4_u64,
+            pages_max in 1..14_usize,
+        ) {
+            let mut volume = BTreeMap::new();
+            let mut scratch = scratch(first, pages_max);
+            for (page, change) in log {
+                let bytes = volume.entry(PageId(page)).or_insert_with(|| BytesMut::zeroed(PAGE_BYTES));
+                prop_assert!(change.apply(bytes));
+                scratch.apply(record(page, change)).unwrap();
+            }
+            prop_assert!(scratch.file.metadata().unwrap().len() <= (pages_max * PAGE_BYTES) as u64);
+            let share = scratch.into_share().unwrap();
+            prop_assert!(share.range.end.0 >= first + pages_max as u64);
+            prop_assert!(pages_max < 12 || share.range.end == END);
+            let pages = volume.range(share.range).filter(|(_, bytes)| bytes[..] != [0; PAGE_BYTES]);
+            let sums: BTreeMap<_, _> = pages.map(|(page, bytes)| (*page, checksum(bytes))).collect();
+            prop_assert_eq!(share.sums, sums);
+        }
+    }
+
+    #[test]
+    fn a_record_beyond_its_page_is_damage() {
+        let error = scratch(0, 1).apply(record(0, span(4, 1))).unwrap_err();
+        assert!(error.is_damage(), "{error}");
+    }
+}

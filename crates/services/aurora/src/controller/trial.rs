@@ -1,0 +1,67 @@
+//! Trial restores: names the node for each one, and ends those that cannot finish.
+
+use quorate_control::{Plan, Stored, Txn};
+use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterStatus, ClusterTrial};
+
+use crate::controller::World;
+use crate::controller::backup::{bases, is_wanted};
+use crate::controller::cluster::{Told, tell};
+use crate::controller::snapshot::readers_of;
+use crate::decide::transfer::{ReadingWay, decide_reading};
+use crate::decide::trial::{TrialDecision, TrialFacts, TrialOutcome, apply_outcome, decide_trial};
+
+/// The next change to a cluster's trials, if one is due.
+pub(super) fn plan_trial(
+    world: &World,
+    stored: &Stored<Cluster>,
+    backup: &Stored<ClusterBackup>,
+) -> Option<Plan> {
+    let cluster = &stored.record;
+    let decision = decide_trial(&TrialFacts {
+        backup: &backup.record,
+        bases: &bases(world, &cluster.resource_id),
+        created_at: cluster.created_at,
+        every_ms: world.config.backup_trial_every_ms,
+        is_backed_up: is_wanted(world, cluster),
+        is_readable: cluster.status == ClusterStatus::Available
+            && decide_reading(cluster) == ReadingWay::BesideWriter,
+        nodes: &readers_of(world, stored),
+        writer: cluster.writer_member().and_then(|m| m.node.as_ref()),
+        alive: &world.roster.alive(),
+        now: world.now,
+    });
+    let mut txn = Txn::new().require(stored);
+    let (record, what) = match decision {
+        TrialDecision::Wait => return None,
+        TrialDecision::Cancel => {
+            let mut record = backup.record.clone();
+            record.trials.running = None;
+            (record, String::from("its trial restore is cancelled"))
+        }
+        TrialDecision::Abandon(why) => {
+            let trial = backup.record.trials.running.as_ref()?;
+            let outcome = TrialOutcome::Abandoned(why);
+            let end = apply_outcome(&backup.record, trial, &outcome, world.now)?;
+            let told = Told::cluster(&end.message, end.category);
+            txn = tell(world, &stored.id, txn, &[told]);
+            (end.backup, end.message)
+        }
+        TrialDecision::Begin { node, base } => {
+            let snapshot = world.snapshots.iter().find(|s| s.id == base)?;
+            let what = format!("a trial restore begins on {node}");
+            let mut record = backup.record.clone();
+            record.trials.began = Some(world.now);
+            record.trials.running = Some(ClusterTrial {
+                node,
+                began: world.now,
+                base,
+                image: snapshot.record.image.clone()?,
+            });
+            (record, what)
+        }
+    };
+    Some(Plan {
+        txn: txn.replace(backup, &record),
+        what: format!("cluster {}: {what}", stored.id),
+    })
+}

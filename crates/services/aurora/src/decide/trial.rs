@@ -1,0 +1,268 @@
+//! When a cluster's backup gets a trial restore, and what follows from the result.
+//!
+//! Invariants
+//! - A result counts only while its trial is the running one. So objects that go after a trial was abandoned raise no alarm.
+//! - Only evidence against the archive fails a trial. Any other obstacle abandons it, and it is repeated.
+//! - A failed trial ends the chain of log that it read. A new base alone would not do: a restore reads each folder of log from its
+//!   first file, so it would meet a damaged file again.
+
+use std::collections::BTreeSet;
+
+use quorate_backup::{Base, end_chain};
+use quorate_base::{NodeId, UnixMillis};
+use quorate_rds::clusters::model::{Attempt, ClusterBackup, ClusterTrial, LogRun, TrialPass};
+use quorate_rds::model::EventCategory;
+use quorate_volume::protocol::{Lsn, PageId};
+
+/// A trial that runs for longer is abandoned.
+pub const TRIAL_MAX_MS: u64 = 24 * 3_600_000;
+/// Time from the start of a trial that did not pass to the start of the next one.
+pub const REPEAT_AFTER_MS: u64 = 600_000;
+/// Trials in a row without a pass, after which abandoned ones raise an alarm and the normal interval applies again.
+pub const MISSES_MAX: u32 = 4;
+
+/// One look at a cluster's trials.
+#[derive(Debug, Clone)]
+pub struct TrialFacts<'a> {
+    /// The cluster's backup.
+    pub backup: &'a ClusterBackup,
+    /// Its bases.
+    pub bases: &'a [Base<Lsn>],
+    /// When the cluster was created.
+    pub created_at: UnixMillis,
+    /// Time between two trials; 0: there are none.
+    pub every_ms: u64,
+    /// Whether the cluster's log is archived. It is not once the cluster is being deleted.
+    pub is_backed_up: bool,
+    /// Whether the cluster is available and its writer serves.
+    pub is_readable: bool,
+    /// The nodes that could run a trial, alive or not.
+    pub nodes: &'a [NodeId],
+    /// The writer's node, which runs a trial only if no other node can.
+    pub writer: Option<&'a NodeId>,
+    /// The nodes that renew their sessions.
+    pub alive: &'a BTreeSet<NodeId>,
+    /// The time of the look.
+    pub now: UnixMillis,
+}
+
+/// The next step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TrialDecision {
+    /// A trial is running, or none is due.
+    Wait,
+    /// The running trial is not needed any more, and ends without a result.
+    Cancel,
+    /// The running trial is abandoned for this reason.
+    Abandon(String),
+    /// A trial begins.
+    Begin {
+        /// The node that runs it.
+        node: NodeId,
+        /// The identifier of its base.
+        base: String,
+    },
+}
+
+/// Decides the next step.
+#[must_use]
+pub fn decide_trial(facts: &TrialFacts<'_>) -> TrialDecision {
+    let trials = &facts.backup.trials;
+    let is_wanted = facts.is_backed_up && facts.every_ms > 0;
+    if let Some(ClusterTrial { node, began, .. }) = &trials.running {
+        return if !is_wanted {
+            TrialDecision::Cancel
+        } else if !facts.alive.contains(node) {
+            TrialDecision::Abandon(format!("node {node} does not answer"))
+        } else if facts.now.millis_since(*began) > TRIAL_MAX_MS {
+            TrialDecision::Abandon(format!("node {node} did not finish it in a day"))
+        } else {
+            TrialDecision::Wait
+        };
+    }
+    let pause_ms = match trials.misses {
+        1..MISSES_MAX => facts.every_ms.min(REPEAT_AFTER_MS),
+        _ => facts.every_ms,
+    };
+    let last = trials.began.unwrap_or(facts.created_at);
+    if !is_wanted || !facts.is_readable || facts.now.millis_since(last) < pause_ms {
+        return TrialDecision::Wait;
+    }
+    match choose_node(facts).zip(choose_base(facts)) {
+        Some((node, base)) => TrialDecision::Begin { node, base },
+        None => TrialDecision::Wait,
+    }
+}
+
+/// Another node after each miss, because the obstacle may be the node's own.
+fn choose_node(facts: &TrialFacts<'_>) -> Option<NodeId> {
+    let alive = facts.nodes.iter().filter(|n| facts.alive.contains(*n));
+    let (writer, others): (Vec<_>, Vec<_>) = alive.partition(|n| Some(*n) == facts.writer);
+    let able = if others.is_empty() { writer } else { others };
+    let turn = (facts.backup.trials.misses as usize).checked_rem(able.len())?;
+    Some(able[turn].clone())
+}
+
+/// The base that a restore to the present moment would use.
+fn choose_base(facts: &TrialFacts<'_>) -> Option<String> {
+    let chain = facts.backup.open_chain()?;
+    let usable = |base: &&Base<Lsn>| base.place >= chain.after() && is_trusted(facts.backup, base);
+    let bases = facts.bases.iter().filter(usable);
+    let newest = bases.max_by_key(|base| (base.at, base.place))?;
+    Some(newest.id.clone())
+}
+
+/// Whether a base is newer than the base of the last failed trial. An idle volume's LSN cannot tell them apart.
+#[must_use]
+pub fn is_trusted(backup: &ClusterBackup, base: &Base<Lsn>) -> bool {
+    Some(base.at) > backup.trials.failed_base_at
+}
+
+/// Whether the archive has the log that a trial needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TrialLog {
+    /// It has, in these runs.
+    Archived(Vec<LogRun>),
+    /// The archiver has not come that far.
+    NotYet,
+    /// The base's chain ended before.
+    Never,
+}
+
+/// Finds the log from a base's LSN up to `to`.
+#[must_use]
+pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLog {
+    match backup.chains.iter().rfind(|chain| chain.after() <= base) {
+        Some(chain) if chain.end() >= to => {
+            let needed = chain.runs.iter().filter(|run| run.end > base);
+            TrialLog::Archived(needed.cloned().collect())
+        }
+        Some(chain) if chain.ended.is_none() => TrialLog::NotYet,
+        _ => TrialLog::Never,
+    }
+}
+
+/// The pages that a trial found equal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Compared {
+    /// The LSN at which they were compared.
+    pub lsn: Lsn,
+    /// How many they are, without pages of zeros.
+    pub pages: u64,
+    /// Their share of the volume; none if they are all of it.
+    pub percent: Option<u64>,
+    /// The first page of the next trial's share.
+    pub next_page: PageId,
+}
+
+/// The result of a trial.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TrialOutcome {
+    /// The pages are equal.
+    Passed(Compared),
+    /// An object is missing or damaged, or the pages differ.
+    Failed(String),
+    /// The trial could not finish, which says nothing about the backup.
+    Abandoned(String),
+}
+
+/// The record after a trial, and the event that reports it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrialEnd {
+    /// The record.
+    pub backup: ClusterBackup,
+    /// The event's text.
+    pub message: String,
+    /// The event's category.
+    pub category: EventCategory,
+}
+
+/// Ends a trial. None if it is not the running one.
+#[must_use]
+pub fn apply_outcome(
+    backup: &ClusterBackup,
+    trial: &ClusterTrial,
+    outcome: &TrialOutcome,
+    now: UnixMillis,
+) -> Option<TrialEnd> {
+    let mut backup = backup.clone();
+    let trials = &mut backup.trials;
+    trials.running.take_if(|running| running == trial)?;
+    trials.misses = trials.misses.saturating_add(1);
+    let (message, category) = match outcome {
+        TrialOutcome::Passed(compared) => {
+            let took_ms = now.millis_since(trial.began);
+            trials.passed = Some(TrialPass { at: now, took_ms });
+            (trials.misses, trials.failure) = (0, None);
+            trials.next_page = compared.next_page;
+            let message = pass_message(trial, compared, took_ms);
+            (message, EventCategory::Backup)
+        }
+        TrialOutcome::Failed(why) => {
+            trials.failure = Some(why.clone());
+            trials.failed_base_at = trial.image.complete_at;
+            restart_chain(&mut backup, trial, why, now);
+            let message = format!(
+                "The newest backup (snapshot {} and the log after it) could not be restored for a test: {why}. A new \
+                 snapshot is taken",
+                trial.base
+            );
+            (message, EventCategory::Failure)
+        }
+        TrialOutcome::Abandoned(why) if trials.misses >= MISSES_MAX => {
+            let why = format!(
+                "{} trial restores in a row did not pass, and the last one was abandoned: {why}",
+                trials.misses
+            );
+            let message = format!("The newest backup is untested: {why}");
+            trials.failure = Some(why);
+            (message, EventCategory::Failure)
+        }
+        TrialOutcome::Abandoned(why) => (
+            format!("A trial restore was abandoned and will be repeated: {why}"),
+            EventCategory::Notification,
+        ),
+    };
+    Some(TrialEnd {
+        backup,
+        message,
+        category,
+    })
+}
+
+fn pass_message(trial: &ClusterTrial, compared: &Compared, took_ms: u64) -> String {
+    let pages = match compared.percent {
+        None => format!("all {} pages", compared.pages),
+        Some(0) => format!("{} pages, less than 1% of the volume,", compared.pages),
+        Some(percent) => format!("{} pages, about {percent}% of the volume,", compared.pages),
+    };
+    format!(
+        "The newest backup (snapshot {} and the log up to LSN {}) was restored for a test in {} s: {pages} equal the \
+         cluster's",
+        trial.base,
+        compared.lsn,
+        took_ms.div_ceil(1_000)
+    )
+}
+
+/// Ends the chain that a trial read, unless it has ended. The archiver gets a new attempt, which begins the next chain without
+/// the pause that follows a failure of its own.
+fn restart_chain(backup: &mut ClusterBackup, trial: &ClusterTrial, why: &str, now: UnixMillis) {
+    let open = backup.open_chain();
+    let was_read = open.is_some_and(|chain| Some(chain.after()) <= trial.image.lsn);
+    let why = format!("a trial restore failed: {why}");
+    if !was_read || !end_chain(&mut backup.chains, &why) {
+        return;
+    }
+    if let Some(archiver) = backup.archiver.as_mut().filter(|a| a.is_open()) {
+        *archiver = Attempt {
+            number: archiver.number.saturating_add(1),
+            since: now,
+            run: None,
+            ..archiver.clone()
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,58 @@
+//! Trial restores of a cluster: pages are rebuilt from the archive and compared with the volume's.
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_volume::protocol::PageId;
+
+use crate::clusters::model::SnapshotImage;
+
+/// The trial that is running, and the results of earlier ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClusterTrials {
+    /// The trial that is running. Retention removes nothing meanwhile.
+    pub running: Option<ClusterTrial>,
+    /// When the newest trial began.
+    pub began: Option<UnixMillis>,
+    /// How many trials in a row have failed or were abandoned.
+    pub misses: u32,
+    /// The first page that the next trial compares, if the volume is too large for one trial.
+    pub next_page: PageId,
+    /// The newest trial that passed.
+    pub passed: Option<TrialPass>,
+    /// Why the backup is in doubt. The next trial that passes clears it.
+    pub failure: Option<String>,
+    /// The `complete_at` of the base of the newest trial that failed. Only a later base satisfies the schedule.
+    pub failed_base_at: Option<UnixMillis>,
+}
+
+/// One trial.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterTrial {
+    /// The node that runs it.
+    pub node: NodeId,
+    /// When the controller asked for it.
+    pub began: UnixMillis,
+    /// The identifier of the automated snapshot that it restores.
+    pub base: String,
+    /// That snapshot's objects.
+    pub image: SnapshotImage,
+}
+
+/// A trial whose pages were equal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrialPass {
+    /// When it ended.
+    pub at: UnixMillis,
+    /// How long it took.
+    pub took_ms: u64,
+}
+
+impl ClusterTrials {
+    /// Whether the cluster never had a trial.
+    #[must_use]
+    pub fn is_none(&self) -> bool {
+        *self == ClusterTrials::default()
+    }
+}
