@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from .steps import NEW_REPLICA, UPGRADE, Action
+from .steps import NEW_REPLICA, Action
 
 
 @dataclass(frozen=True)
@@ -74,12 +74,6 @@ KNOWN_FAULTS = {
         "A reset of the binary log stops followers until they are copied afresh, and leaves a gap in the backups.",
         _MARIADB + _MYSQL,
         ("reset_binary_log",),
-    ),
-    "minor upgrade of a cluster": KnownFault(
-        "ModifyDBCluster refuses a minor version that DescribeDBEngineVersions names as a target.",
-        ("aurora-postgres", "aurora-mariadb"),
-        rules=(),
-        actions=(UPGRADE,),
     ),
 }
 

@@ -2,6 +2,7 @@
 
 use quorate_base::is_within_window;
 use quorate_control::{EndpointAddress, Plan, Stored, Txn};
+use quorate_rds::catalogue::is_minor_upgrade;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesired, MemberOrder};
 use quorate_rds::clusters::records::{move_endpoint, writer_endpoint_id};
 use quorate_rds::model::{Desired, EventCategory, Status};
@@ -25,6 +26,7 @@ pub(super) fn plan_modification(world: &World, stored: &Stored<Cluster>) -> Opti
             let new_id = cluster.pending.new_id.as_deref().filter(|_| due)?;
             Some(rename_cluster(world, stored, new_id))
         })
+        .or_else(|| take_minor_version(world, stored).filter(|_| due))
         .or_else(|| take_member_changes(world, stored))
 }
 
@@ -49,6 +51,36 @@ fn take_token_logins(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         &[],
         "IAM authentication changed",
     ))
+}
+
+/// Records a later minor version and restarts every member, which starts the recorded version.
+fn take_minor_version(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+    use ClusterStatus::{Available, Modifying, Renaming, Upgrading};
+    let cluster = &stored.record;
+    let is_able = matches!(cluster.status, Available | Modifying | Renaming | Upgrading)
+        && cluster.desired == Desired::Running
+        && cluster.upgrades.present.is_none();
+    let mut record = cluster.clone();
+    let to = record.pending.minor_version.take_if(|_| is_able)?;
+    settle_pending(&mut record);
+    let from = &cluster.settings.engine_version;
+    if !is_minor_upgrade(from, &to) {
+        let what = format!("it has got {from} from its host since {to} was requested");
+        return Some(change(world, stored, &record, &[], &what));
+    }
+    let message = format!("Database cluster is being patched: source version {from} => {to}");
+    record.settings.engine_version = to;
+    record.settings.version_asked = None;
+    record.status = Upgrading;
+    let members = record.members.values_mut();
+    for member in members.filter(|m| m.desired == MemberDesired::Running) {
+        member.order = Some(MemberOrder::Reboot);
+        if member.status == Status::Available {
+            member.status = Status::Upgrading;
+        }
+    }
+    let told = [Told::cluster(&message, EventCategory::Maintenance)];
+    Some(change(world, stored, &record, &told, &message))
 }
 
 fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {

@@ -49,6 +49,13 @@ fn nothing_due(cluster: &Cluster) -> bool {
     pending.endpoint.is_none() && (pending.is_empty() || !pending.apply_now)
 }
 
+/// Whether the writer serves and has no restart ahead of it. A cluster without a writer has nothing to restart.
+fn has_restarted(cluster: &Cluster) -> bool {
+    cluster.writer_member().is_none_or(|writer| {
+        writer.order.is_none() && cluster.failover.is_none() && cluster.writer_runs()
+    })
+}
+
 /// Decides the cluster's status that follows the present one, if another does. `placed` says whether its volume is.
 #[must_use]
 pub fn decide_cluster_status(
@@ -94,8 +101,7 @@ pub fn decide_cluster_status(
         ClusterStatus::Upgrading
             if cluster.upgrades.present.is_none()
                 && nothing_due(cluster)
-                && serves
-                && cluster.writer_runs() =>
+                && has_restarted(cluster) =>
         {
             Some(Move {
                 to: available,

@@ -128,3 +128,28 @@ async fn the_later_version_begins_with_the_next_epoch() {
     }
     assert_eq!(records::upgraded(&after, &at(after.epoch)), None);
 }
+
+#[tokio::test]
+async fn a_minor_upgrade_ends_when_the_members_have_restarted() {
+    for members in [0, 2] {
+        let region = Region::running(members).await;
+        region
+            .change(|cluster| {
+                cluster.status = ClusterStatus::Upgrading;
+                cluster.pending.apply_now = true;
+                cluster.pending.minor_version = Some("15.99".into());
+            })
+            .await;
+        region.decide().await;
+        let cluster = region.cluster().await.record;
+        assert_eq!(cluster.settings.engine_version, "15.99");
+        assert_eq!(cluster.status == ClusterStatus::Upgrading, members > 0);
+        assert!(cluster.members.values().all(|m| m.order.is_some()));
+        region.settle().await;
+        let cluster = region.cluster().await.record;
+        assert_eq!(cluster.status, ClusterStatus::Available);
+        assert!(cluster.pending.is_empty() && !cluster.pending.apply_now);
+        let mut members = cluster.members.values();
+        assert!(members.all(|m| m.status == Status::Available));
+    }
+}

@@ -89,6 +89,9 @@ pub struct PendingClusterChanges {
     /// `EngineVersion`, of another major version, with what comes with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<ClusterUpgrade>,
+    /// `EngineVersion`, of a later minor version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub minor_version: Option<String>,
 }
 
 impl PendingClusterChanges {
@@ -100,5 +103,6 @@ impl PendingClusterChanges {
             && self.new_id.is_none()
             && self.iam_authentication.is_none()
             && self.upgrade.is_none()
+            && self.minor_version.is_none()
     }
 }

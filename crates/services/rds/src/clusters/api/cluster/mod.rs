@@ -4,6 +4,7 @@ pub(crate) mod create;
 mod delete;
 mod describe;
 pub(crate) mod lifecycle;
+mod minor_upgrade;
 mod modify;
 pub(crate) mod offered;
 mod read;

@@ -9,12 +9,12 @@ use crate::api::context::Context;
 use crate::api::error::RdsError;
 use crate::api::instance::{Fleet, check, tokens, window};
 use crate::api::{identifier, ports, recorded};
-use crate::catalogue::{Program, is_downgrade, matches_version, version_asked};
+use crate::catalogue::{Program, version_asked};
 use crate::clusters::api::cluster::create::{check_free, retention_days};
 use crate::clusters::api::cluster::lifecycle::require_available;
-use crate::clusters::api::cluster::{find, offered, shape, upgrade};
+use crate::clusters::api::cluster::{find, minor_upgrade, offered, shape, upgrade};
 use crate::clusters::api::parameter_group;
-use crate::clusters::model::{Cluster, ClusterSettings, ClusterStatus, ClusterUpgrade};
+use crate::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade};
 use crate::clusters::records::{self, writer_endpoint_id};
 use crate::model::PasswordVerifier;
 use crate::secrets::MasterChange;
@@ -38,6 +38,7 @@ struct Asked {
     engine_version: Option<String>,
     iam_authentication: Option<bool>,
     upgrade: Option<ClusterUpgrade>,
+    minor_version: Option<String>,
 }
 
 /// `ModifyDBCluster`.
@@ -63,8 +64,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Result<Vec<Element>, RdsErr
             // Version and group wait until the data is of that version.
             (asked.engine_version, asked.parameter_group) = (None, None);
             (asked.upgrade, groups) = (Some(upgrade), held);
-        } else {
-            check_version(context, &stored.record.settings)?;
+        } else if let Some(version) = minor_upgrade::asked(context, &stored.record).await? {
+            (asked.engine_version, asked.minor_version) = (None, Some(version));
         }
         let settings = &stored.record.settings;
         let program = Program::of_version(&settings.engine_version);
@@ -123,20 +124,8 @@ fn asked(context: &Context<'_>) -> Result<Asked, RdsError> {
         engine_version: text("EngineVersion"),
         iam_authentication: None,
         upgrade: None,
+        minor_version: None,
     })
-}
-
-/// A cluster takes minor versions by itself, as its hosts have them.
-fn check_version(context: &Context<'_>, settings: &ClusterSettings) -> Result<(), RdsError> {
-    let current = &settings.engine_version;
-    let is_offered =
-        |asked| matches_version(current, asked) && !is_downgrade(settings.version_told(), asked);
-    match context.params.text("EngineVersion") {
-        Some(asked) if !is_offered(asked) => Err(RdsError::InvalidCombination(format!(
-            "Cannot find upgrade target from {current} with requested version {asked}."
-        ))),
-        _ => Ok(()),
-    }
 }
 
 /// Checks what refers to other records, and gives the conditions under which that stays true.
@@ -216,8 +205,9 @@ fn planned(
         // Asking for what is in force takes a waiting change back.
         pending.iam_authentication = Some(on).filter(|on| *on != settings.iam_authentication);
     }
-    if asked.engine_version.is_some() || asked.upgrade.is_some() {
+    if asked.engine_version.is_some() || asked.upgrade.is_some() || asked.minor_version.is_some() {
         pending.upgrade.clone_from(&asked.upgrade);
+        pending.minor_version.clone_from(&asked.minor_version);
     }
     let present = cluster.endpoints.writer;
     if let Some(at) = asked.endpoint.filter(|at| *at != present) {
@@ -233,7 +223,7 @@ fn planned(
             ClusterStatus::Renaming
         } else if pending.master_verifier.is_some() {
             ClusterStatus::ResettingMasterCredentials
-        } else if pending.upgrade.is_some() {
+        } else if pending.upgrade.is_some() || pending.minor_version.is_some() {
             ClusterStatus::Upgrading
         } else {
             ClusterStatus::Modifying

@@ -1,4 +1,4 @@
-//! Clusters that are asked to another major version.
+//! Clusters that are asked to another version.
 
 use crate::api::tests::world::World;
 use crate::clusters::model::{ClusterStatus, ReplicationSource};
@@ -94,4 +94,25 @@ async fn clusters_that_follow_or_have_no_engine_keep_their_version() {
         .refused(&format!("{clone}&UseLatestRestorableTime=true"))
         .await;
     assert_eq!(code, "InvalidDBClusterStateFault");
+}
+
+#[tokio::test]
+async fn a_later_minor_version_that_hosts_have_waits_or_is_applied_at_once() {
+    let world = World::new().await;
+    world.cluster_with("one", &["a"]).await;
+    world
+        .change_cluster("one", |c| c.settings.engine_version = "15.17".into())
+        .await;
+    let to = |version| MODIFY.replace("16.9", version);
+    let (_, _, message) = world.refused(&to("15.19")).await;
+    assert!(message.contains("Cannot find upgrade target"), "{message}");
+    let answer = world.ok(&to("15.18")).await;
+    let shown = answer.text("PendingModifiedValues/EngineVersion");
+    assert_eq!(shown, Some("15.18"));
+    assert_eq!(answer.text("DBCluster/EngineVersion"), Some("15.17"));
+    world.ok(&to("15.17")).await;
+    assert!(world.cluster("one").await.record.pending.is_empty());
+    let at_once = format!("{}&ApplyImmediately=true", to("15.18"));
+    let answer = world.ok(&at_once).await;
+    assert_eq!(answer.text("DBCluster/Status"), Some("upgrading"));
 }
