@@ -69,9 +69,6 @@ def test_another_class_keeps_what_no_standby_has(region, rds, kept):
     rds.wait_event(name, f"to keep its {kept}")
     database.serves()
     assert database.one(question) == 1
-    wait_in_sync(region, name)
-    rds.api.reboot_db_instance(DBInstanceIdentifier=name, ForceFailover=True)
-    rds.wait_event(name, "slots are not kept through a failover")
     rds.delete(name)
 
 

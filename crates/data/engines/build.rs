@@ -11,7 +11,17 @@ use std::process::Command;
 
 /// Each module, and the files that make up its source, in this order.
 const MODULES: [(&str, &[&str]); 2] = [
-    ("commit_guard", &["server.h", "commit_guard.c"]),
+    (
+        "commit_guard",
+        &[
+            "server.h",
+            "backend.h",
+            "decoding_gate.c",
+            "slot_changes.c",
+            "slot_commands.c",
+            "commit_guard.c",
+        ],
+    ),
     (
         "master_user",
         &[

@@ -1,5 +1,5 @@
 /*
- * What the modules for the master user use of the server: the same from 15 to 18, but for PlannedStmt. Comes after server.h.
+ * What the modules use of the server: the same from 15 to 18, but for PlannedStmt. Comes after server.h.
  */
 #include <stdint.h>
 #include <stdio.h>

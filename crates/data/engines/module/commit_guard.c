@@ -18,7 +18,8 @@
  * - This module must be the first that is preloaded: the callbacks of those loaded later run before
  *   it, so that what they do before a commit can still be cancelled.
  *
- * Comes after server.h. What is used of the server's headers is the same from 15 to 18 (xact.h, miscadmin.h).
+ * The module also has what carries logical slots through a failover (docs/design/rds-logical-slots.md), and comes after those
+ * files. What is used of the server's headers is the same from 15 to 18 (xact.h, miscadmin.h).
  */
 #include <ctype.h>
 #include <signal.h>
@@ -41,7 +42,6 @@ extern void RegisterXactCallback(void (*callback)(XactEvent, void *), void *arg)
 
 /* miscadmin.h: what CHECK_FOR_INTERRUPTS() is made of. */
 extern volatile sig_atomic_t InterruptPending;
-extern void ProcessInterrupts(void);
 
 static Utility next_utility;
 /* Whether it is this module that blocked the signal. */
@@ -137,6 +137,8 @@ static bool ends_prepared(const char *text)
 static void utility(void *statement, const char *text, bool read_only, int context, void *parameters,
 					void *environment, void *receiver, void *completion)
 {
+	if (run_slot_command(text))
+		return;
 	if (ends_prepared(text))
 		hold();
 	next_utility(statement, text, read_only, context, parameters, environment, receiver, completion);
@@ -147,4 +149,8 @@ void _PG_init(void)
 	RegisterXactCallback(at_event, NULL);
 	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
 	ProcessUtility_hook = utility;
+	if (wal_level < WAL_LEVEL_LOGICAL)
+		return;
+	install_gates();
+	watch_slot_changes();
 }

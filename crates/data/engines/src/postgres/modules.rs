@@ -64,8 +64,8 @@ macro_rules! module {
 
 static COMMIT_GUARD: Module = module!(
     "commit_guard",
-    "pg_cancel_backend is refused, and a cancel over TLS or by an administrator acknowledges a commit too early if \
-     that commit is waiting for its standby"
+    "pg_cancel_backend is refused, a cancel over TLS or by an administrator acknowledges a commit too early if \
+     that commit is waiting for its standby, and a failover loses logical replication slots"
 );
 static MASTER_USER: Module = module!(
     "master_user",

@@ -336,7 +336,7 @@ pub(super) fn get<'a, T: tokio_postgres::types::FromSql<'a>>(
         .map_err(EngineError::sql(format!("read column {at} of the answer")))
 }
 
-fn position(row: &Row, at: usize) -> Result<Option<WalPosition>, EngineError> {
+pub(super) fn position(row: &Row, at: usize) -> Result<Option<WalPosition>, EngineError> {
     let text: Option<&str> = get(row, at)?;
     text.map(|text| text.parse().map_err(unexpected))
         .transpose()

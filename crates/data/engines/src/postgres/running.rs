@@ -38,7 +38,7 @@ pub enum StopMode {
 pub struct RunningPostgres {
     process: EngineProcess,
     paths: MemberPaths,
-    account: EngineAccount,
+    pub(super) account: EngineAccount,
     pub(super) config: Mutex<PostgresConfig>,
     modules: Modules,
     pub(super) admin: AdminConnections,

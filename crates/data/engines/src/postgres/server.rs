@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::config::PostgresConfig;
 use super::locales;
+use super::logical_slots;
 use super::modules::Modules;
 use super::paths::{DataState, MemberPaths};
 use super::running::{Launched, RunningPostgres};
@@ -110,6 +111,9 @@ impl PostgresServer {
             DataState::HalfRewound => return Err(unusable("a rewind was interrupted")),
         }
         paths.clear(account).await?;
+        if !config.is_logical() {
+            logical_slots::remove_log_hold(paths)?;
+        }
         // On a follower too: it may be promoted, and libraries are loaded at the start only.
         let modules = Modules::provide(&self.host, paths).await;
         config.write(

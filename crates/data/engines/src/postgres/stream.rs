@@ -65,11 +65,19 @@ impl BackupPipe {
 
 /// Has a server keep its log from its last checkpoint on, until the session is dropped.
 pub(super) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError> {
-    const DOING: &str = "keep the log for a copy";
     /// Temporary, and in force at once. A user's limit of idle time must not end it.
     const SLOT: &str = "SET idle_session_timeout = 0; SET statement_timeout = '1min';
         SELECT pg_catalog.pg_create_physical_replication_slot('rds_snapshot_' || pg_catalog.pg_backend_pid(), true, true)";
-    let tls = client_tls(&upstream.tls).map_err(EngineError::io(DOING))?;
+    open_session(upstream, "keep the log for a copy", SLOT).await
+}
+
+/// A session of the replication role at an upstream, in which `first` has run.
+pub(super) async fn open_session(
+    upstream: &Upstream,
+    doing: &str,
+    first: &str,
+) -> Result<Client, EngineError> {
+    let tls = client_tls(&upstream.tls).map_err(EngineError::io(doing))?;
     let mut config = Config::new();
     config
         .host(&upstream.host)
@@ -79,24 +87,24 @@ pub(super) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError>
         .application_name(&upstream.application_name)
         .ssl_mode(SslMode::Require)
         .connect_timeout(upstream.connect_timeout);
-    let hold = async {
+    let open = async {
         let (client, connection) = config.connect(MakeRustlsConnect::new(tls)).await?;
         tokio::spawn(async move {
             if let Err(error) = connection.await {
-                tracing::debug!(%error, "the session that kept the log for a copy has ended");
+                tracing::debug!(%error, "a session at the upstream has ended");
             }
         });
-        client.batch_execute(SLOT).await.map(|()| client)
+        client.batch_execute(first).await.map(|()| client)
     };
     // A server that is paused takes the connection and says nothing.
     let within = upstream.connect_timeout * 4;
-    let held = tokio::time::timeout(within, hold)
+    let opened = tokio::time::timeout(within, open)
         .await
         .map_err(|_| EngineError::Timeout {
-            doing: DOING.to_owned(),
+            doing: doing.to_owned(),
             waited_ms: crate::process::millis(within),
         });
-    held?.map_err(EngineError::sql(DOING))
+    opened?.map_err(EngineError::sql(doing))
 }
 
 fn client_tls(files: &TlsFiles) -> io::Result<rustls::ClientConfig> {

@@ -13,6 +13,7 @@ use super::config::PostgresConfig;
 use super::conninfo::Upstream;
 use super::controldata::ControlData;
 use super::locales;
+use super::logical_slots;
 use super::modules::Modules;
 use super::paths::{DataState, MemberPaths};
 use super::preload::preloaded;
@@ -259,6 +260,8 @@ impl PostgresTools {
         let ran = self.run("pg_rewind", args, source).await?;
         let unmark = || durable::remove(&paths.rewinding()).map_err(marked());
         if ran.exit == GuardExit::Ended(0) {
+            // The tool removes slots only when it has something to rewind.
+            logical_slots::remove_stale_slots(paths)?;
             unmark()?;
             return Ok(if ran.said.contains("no rewind required") {
                 RewindOutcome::NotNeeded

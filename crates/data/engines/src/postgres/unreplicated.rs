@@ -1,4 +1,4 @@
-//! What a server keeps outside its log, so that no standby has it.
+//! What a server keeps outside its log, so that a standby lacks it or may be behind with it.
 
 use std::fs;
 use std::io;
@@ -10,7 +10,7 @@ use crate::error::EngineError;
 
 const DOING: &str = "look for what the standby lacks";
 
-/// What would be lost if the standby took over, in words; none if nothing would.
+/// What could be lost if the standby took over, in words; none if nothing could.
 ///
 /// # Errors
 /// [`EngineError::Sql`], [`EngineError::Io`].

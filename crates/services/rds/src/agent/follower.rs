@@ -77,8 +77,11 @@ impl Member {
                 // Its source stands still for a while, and is another one afterwards.
                 return self.upgrade_replica(look).await;
             }
-        } else if self.keep_standby_parameters(look, &server).await? {
-            return Ok(Progress::Done);
+        } else {
+            self.retain_for_logical_slots(look, &server).await;
+            if self.keep_standby_parameters(look, &server).await? {
+                return Ok(Progress::Done);
+            }
         }
         self.watch_stream(look, facts, streaming).await
     }

@@ -71,6 +71,7 @@ impl Member {
     ) -> Result<Progress, StepError> {
         let admin = server.admin().await?;
         keep_slots(&admin, &self.wanted_slots(look)).await?;
+        self.record_logical_slots(look, server).await;
         self.keep_archiving(look)?;
         self.keep_summing(look)?;
         self.keep_statistics(look, server).await?;

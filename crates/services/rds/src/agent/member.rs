@@ -11,7 +11,9 @@ use tokio::time::Instant;
 use quorate_control::Lease;
 use quorate_engines::Deadline;
 use quorate_engines::mysql::Source;
-use quorate_engines::postgres::{ExitKind, MemberPaths, RunningPostgres};
+use quorate_engines::postgres::{
+    ExitKind, MemberPaths, RunningPostgres, SlotRecorder, SlotRetention,
+};
 
 use crate::agent::archiver::Archiving;
 use crate::agent::fresh::{Growing, Tries};
@@ -48,6 +50,9 @@ pub(crate) struct Engine {
     pub(crate) follows: Option<Source>,
     pub(crate) archiving: Option<Archiving>,
     pub(crate) summing: Option<Summing>,
+    /// What a PostgreSQL does for its logical replication slots while it leads, and while it is a standby.
+    pub(crate) slot_recorder: SlotRecorder,
+    pub(crate) slot_retention: SlotRetention,
     /// Whether it may only run while the node holds its lease.
     fenced: watch::Sender<bool>,
     keeper: AbortHandle,
@@ -77,6 +82,8 @@ impl Engine {
             follows: None,
             archiving: None,
             summing: None,
+            slot_recorder: SlotRecorder::default(),
+            slot_retention: SlotRetention::default(),
             fenced: sender,
             keeper: keeper.abort_handle(),
         }

@@ -15,6 +15,7 @@ mod host;
 mod laid_log;
 mod leader;
 mod log_source;
+mod logical_slots;
 mod logins;
 pub(crate) mod logs;
 mod look;

@@ -54,12 +54,11 @@ impl Server {
     pub(crate) async fn warning_for_log_readers(
         &self,
     ) -> Result<Option<&'static str>, EngineError> {
-        const SLOTS: &str = "Logical replication slots are not kept through a failover: their consumers must create them \
-                             again, and copy the data anew";
         const POSITIONS: &str = "The new primary has a binary log of its own: clients that keep a file and a position must \
                                  go on by GTID, or copy the data anew";
         Ok(match self {
-            Server::Postgres(server) => server.config().await.is_logical().then_some(SLOTS),
+            // Its slots go on, or were named at the promotion.
+            Server::Postgres(_) => None,
             Server::Mysql(server) => mysql::is_log_read_by_users(server)
                 .await?
                 .then_some(POSITIONS),

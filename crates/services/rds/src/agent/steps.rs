@@ -8,10 +8,12 @@ use tokio::net::TcpStream;
 use quorate_base::UnixMillis;
 use quorate_control::Progress;
 use quorate_engines::postgres::{
-    MemberRole, PostgresHost, PostgresTools, RewindOutcome, StopMode, Upstream, waits_from_start,
+    MemberRole, PostgresHost, PostgresTools, RewindOutcome, SlotRetention, SlotTakeover, StopMode,
+    Upstream, waits_from_start,
 };
 
 use crate::agent::driver::StepError;
+use crate::agent::logical_slots::restore_logical_slots;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::server::Server;
@@ -371,7 +373,10 @@ impl Member {
         let (Some(server), Some(engine)) = (self.server(), self.engine.as_mut()) else {
             return Ok(());
         };
+        engine.slot_retention = SlotRetention::default();
+        let slots = SlotTakeover::prepare(&server).await;
         server.promote(PROMOTE_TIMEOUT).await?;
+        restore_logical_slots(&self.host, &fresh, &server, slots).await?;
         engine.leads = true;
         self.discard_fresh()?;
         self.sync = crate::agent::sync::SyncWatch::default();
