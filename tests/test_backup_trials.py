@@ -23,6 +23,10 @@ def rds(region):
     return Rds(region)
 
 
+def is_stored_data(path):
+    return path.suffix == ".log" or ("snapshot" in path.parts and path.stat().st_size > 100_000)
+
+
 @pytest.mark.parametrize("engine", DATABASES)
 def test_backups_are_tried_and_a_damaged_one_is_told_of(region, rds, engine):
     database = DATABASES[engine](region, rds.create(engine, Engine=engine))
@@ -40,16 +44,18 @@ def test_backups_are_tried_and_a_damaged_one_is_told_of(region, rds, engine):
     # The next one may have begun.
     until(lambda: not files_below(region.data, "/trials/*/*"), 60, "nothing of it stays", pause=0.05)
 
-    archive = region.data / "archive/rds/snapshot"
+    archive = region.data / "archive/rds"
     (base,) = rds.api.describe_db_snapshots(DBInstanceIdentifier=engine, SnapshotType="automated")["DBSnapshots"]
     assert base["Status"] == "available"
-    for packed in [path for path in files_below(archive) if path.stat().st_size > 100_000]:
+    for packed in [path for path in files_below(archive) if is_stored_data(path)]:
         content = bytearray(packed.read_bytes())
         content[len(content) // 2] ^= 1
         packed.write_bytes(content)
     rds.wait_event(engine, "could not be restored for a test", WITHIN_S)
     until(lambda: row()["failure"], WITHIN_S, "the command says so, too")
     assert database.one("select count(*) from kept") == 2, "the instance itself serves on"
+    proved_at = row()["proved_at"]
+    until(lambda: row()["proved_at"] != proved_at, WITHIN_S, "a new snapshot and the log after it are whole")
     rds.delete(engine)
 
 

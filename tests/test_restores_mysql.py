@@ -148,17 +148,21 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, engine, source):
 
 
 def test_a_statement_that_the_server_cannot_parse_again_ends_the_chain(rds, source, restored):
+    def gaps():
+        return sum("cannot parse" in event for event in rds.events(NAME))
+
     wait_restorable(rds, NAME)
+    before = gaps()
     for table in ("ordered", "audited", "further"):
         source.ask(f"create table {table} (id int)")
     with source.connect() as session:
         session.execute("set sql_mode = 'ANSI_QUOTES'")
         session.execute('create procedure "well formed"() begin select 1 from "audited"; select \'é\'; end')
     wait_restorable(rds, NAME)
-    assert not [event for event in rds.events(NAME) if "cannot parse" in event]
+    assert gaps() == before
     source.ask("create trigger audit before insert on ordered for each row insert/*!into*/audited values (1)")
     source.ask("insert into further values (1)")
-    rds.wait_event(NAME, "cannot parse")
+    until(lambda: gaps() > before, 60, "an event tells of the gap")
     assert restored().one("select count(*) from further") == 1
     source.ask("drop table ordered")
 

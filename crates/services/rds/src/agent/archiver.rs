@@ -26,8 +26,11 @@ use crate::agent::log_source::LogSource;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::api::resource_id;
+use crate::decide::backup::automated_of;
 use crate::events::instance_event;
-use crate::model::{Archiver, EventCategory, Instance, InstanceBackup, LogOffset, LogPlace};
+use crate::model::{
+    Archiver, EventCategory, Instance, InstanceBackup, LogOffset, LogPlace, Snapshot,
+};
 
 /// Time between two looks at what was logged.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -95,6 +98,8 @@ struct Run {
     /// The folder and the number of the next file.
     folders: u64,
     number: u64,
+    /// When that folder was begun.
+    folder_since: UnixMillis,
     offset: LogOffset,
     /// Up to where the log is archived.
     at: LogPlace,
@@ -197,6 +202,7 @@ impl Run {
             archiver,
             folders: 0,
             number: 0,
+            folder_since: UnixMillis::now(),
             offset: backup.next_offset(),
             at,
             until: quorate_backup::open_chain(&backup.chains).map(|chain| chain.until),
@@ -264,8 +270,9 @@ impl Run {
         }
         let (end, ended) = self.source.mark().await?;
         loop {
-            if self.number == FOLDER_FILES_MAX {
+            if self.number == FOLDER_FILES_MAX || (self.number > 0 && self.has_later_base()?) {
                 (self.folders, self.number) = (self.folders + 1, 0);
+                self.folder_since = UnixMillis::now();
                 self.at = LogSource::anew(self.at.clone());
             }
             let next = self.source.since(&self.at, &end, PIECE_BYTES_MAX).await?;
@@ -279,6 +286,16 @@ impl Run {
         self.source.release(&end).await?;
         self.ended = ended;
         Ok(())
+    }
+
+    /// Whether an automated snapshot was ordered since the folder was begun. A restore reads a folder from its first file, and one
+    /// from that snapshot should not depend on older log.
+    fn has_later_base(&self) -> Result<bool, CatalogError> {
+        let snapshots = self.host.catalog.view().list::<Snapshot>()?;
+        let own = automated_of(&snapshots, &self.resource_id);
+        Ok(own
+            .iter()
+            .any(|(_, snapshot)| snapshot.created_at > self.folder_since))
     }
 
     /// Stores one file, and counts it.
