@@ -93,7 +93,7 @@ tidy: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	cargo xtask tidy
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
-	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py bench/backups
 	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging)
 
@@ -161,7 +161,7 @@ growth: ## Let a table grow to a million items under load while it splits: nothi
 differential: build $(VENV)/ready ## Compare DynamoDB's answers with another implementation's (PEER=PATH ARGS="--seed 7").
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate $(PYTHON) tests/differential/compare_servers.py --peer $(PEER) $(ARGS)
 
-judge: build roots $(VENV)/ready ## Play SQL on each engine and compare all copies, for hours (ENGINE=mariadb SEEDS=200 FROM=1; SQL=FOLDER).
+judge: build roots prefixes $(VENV)/ready ## Play SQL on each engine and compare all copies, for hours (ENGINE=mariadb SEEDS=200 FROM=1; SQL=FOLDER).
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m judge \
 		$(if $(ENGINE),--engine $(ENGINE)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) \
 		$(if $(ROUND),--round $(ROUND)) $(if $(SHRINK),--shrink $(SHRINK)) $(if $(WITHOUT),--without $(WITHOUT)) \
@@ -185,9 +185,9 @@ bench-multi-az: install roots $(VENV)/ready ## How long writers of Multi-AZ inst
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/multi_az.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
-bench-backups: install $(VENV)/ready ## Backups and restores of 5 GB beside pgBackRest (BENCH_ARGS="--scale 30 --log-mb 100"; as root).
+bench-backups: install roots $(VENV)/ready ## Backups and restores of 5 GB beside pgBackRest and mariadb-backup (BENCH_ARGS="--engines postgres --gb 1"; as root).
 	cargo build --profile dist --package quorate
-	$(PYTHON) bench/backups.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
+	PYTHONPATH=tests:bench $(PYTHON) -m backups --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
 bench-dynamodb: install $(VENV)/ready ## DynamoDB's figures (BENCH_ARGS="--dynoxide PATH --only ratios").
 	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load

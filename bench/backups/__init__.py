@@ -1,0 +1,1 @@
+"""The backup figures of docs/benchmarks.md: Quorate beside pgBackRest and mariadb-backup."""
