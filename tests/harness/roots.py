@@ -1,5 +1,6 @@
 """Roots with engines of other releases of Debian, as `scripts/engine-root` makes them."""
 
+import json
 import os
 import re
 import shutil
@@ -53,10 +54,11 @@ def add_mysql(region, rds):
 
 
 def configure_mysql(region, prefix):
-    """Gives a region that is not started yet a MySQL of `scripts/engine-prefix`."""
+    """Gives a region a MySQL of `scripts/engine-prefix` from its next start on, beside those that it was given before."""
     if not (ROOTS / prefix).is_dir():
         pytest.skip(f"there is no {prefix}: run `make prefixes`, which needs micromamba")
     # To where the engines' account reaches it.
-    copy(ROOTS / prefix, region.folder / "mysql")
-    with region.config.open("a") as config:
-        config.write(f'mysql_bin_dirs = ["{region.folder}/mysql/bin"]\n')
+    copy(ROOTS / prefix, region.folder / prefix)
+    folders = sorted(str(folder) for folder in region.folder.glob("mysql-*/bin"))
+    others = re.sub(r"(?m)^mysql_bin_dirs = .*\n", "", region.config.read_text())
+    region.config.write_text(f"{others}mysql_bin_dirs = {json.dumps(folders)}\n")

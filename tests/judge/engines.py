@@ -21,6 +21,7 @@ SETTINGS = {
 
 _MARIADB = "/usr/sbin/mariadbd"
 _POSTGRES_17 = "/usr/lib/postgresql/17/bin/postgres"
+_POSTGRES_18 = "/usr/lib/postgresql/18/bin/postgres"
 
 
 @dataclass(frozen=True)
@@ -28,9 +29,10 @@ class Engine:
     name: str
     # `postgres`, `mariadb` or `mysql`: the SQL that it speaks, and RDS's name for it.
     dialect: str
-    # The server's program, in a root of `make roots` or on the host.
+    # The server's program: in a root of `make roots`, in a prefix of `make prefixes`, or on the host.
     program: str
     root: str | None = None
+    prefix: str | None = None
     is_aurora: bool = False
 
     def version(self):
@@ -38,8 +40,10 @@ class Engine:
         if self.root:
             said = roots.version(self.program, roots.made(self.root))
         else:
-            said = subprocess.run([self.program, "--version"], capture_output=True, text=True, check=True).stdout
-        return re.search(r"\d+(\.\d+)+", said).group()
+            program = roots.ROOTS / self.prefix / self.program if self.prefix else self.program
+            said = subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout
+        # MySQL begins with its path, which may have a version in it.
+        return re.search(r" (\d+(\.\d+)+)", said)[1]
 
 
 _POSTGRES = str(max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), default="postgres"))
@@ -49,8 +53,11 @@ ENGINES = {
     for engine in (
         Engine("postgres", "postgres", _POSTGRES),
         Engine("postgres-17", "postgres", _POSTGRES_17, "trixie"),
+        Engine("postgres-18", "postgres", _POSTGRES_18, "sid-postgres"),
         Engine("mariadb", "mariadb", _MARIADB),
         Engine("mariadb-11", "mariadb", _MARIADB, "trixie"),
+        Engine("mysql-8.0", "mysql", "bin/mysqld", prefix="mysql-8.0"),
+        Engine("mysql-8.4", "mysql", "bin/mysqld", prefix="mysql-8.4"),
         Engine("mysql", "mysql", "/usr/sbin/mysqld", "sid"),
         Engine("aurora-postgres", "postgres", _POSTGRES, is_aurora=True),
         Engine("aurora-mariadb", "mariadb", _MARIADB, is_aurora=True),
@@ -80,6 +87,11 @@ def provide(region, engine):
         found = api.describe_db_engine_versions(Engine=engine.dialect)["DBEngineVersions"]
         return engine.version() in [one["EngineVersion"] for one in found]
 
+    if engine.prefix and not (region.folder / engine.prefix).exists():
+        roots.configure_mysql(region, engine.prefix)
+        # Nodes read their configuration only when they start.
+        region.stop()
+        region.start()
     if engine.root and not is_offered():
         region.run("engine", "add", "--root", roots.made(engine.root), within=600)
     until(is_offered, 30, f"the region offers {engine.name}")
