@@ -84,6 +84,19 @@ def test_a_file_for_psql_is_split_as_psql_does(tmp_path):
     assert left_out == 1
 
 
+@pytest.mark.parametrize(
+    "whole",
+    [
+        "create function f() returns text begin atomic select case when true then 'end' end; select ')'; end",
+        "create rule r as on insert to t do (select ')'; select 2)",
+        "create function f() returns int language plpgsql as $$ begin return (1); end $$",
+    ],
+)
+def test_semicolons_in_a_body_do_not_end_its_statement(tmp_path, whole):
+    statements, _ = read(tmp_path, "postgres", f"{whole}; select 3;")
+    assert [statement.text for statement in statements] == [whole, "select 3"]
+
+
 def test_a_file_for_mysql_is_split_as_its_client_does(tmp_path):
     text = "# it's\n/*!40101 set a = 1 */;\nselect '\\';';\ndelimiter ;;\nbegin a; end;;\ndelimiter ;\nshutdown;\ndo 1;"
     statements, left_out = read(tmp_path, "mysql", text)

@@ -86,10 +86,7 @@ def _split_postgres(text):
             begun = place
         elif found["end"]:
             statement, copied = _bare(text[begun : found.start()]), None
-            # A rule has its statements in parentheses.
-            if re.match(r"(?i)create\s+(or\s+replace\s+)?rule", statement) and statement.count("(") > statement.count(
-                ")"
-            ):
+            if _has_open_body(statement):
                 continue
             if re.match(r"(?is)copy\b.*\bfrom\s+stdin", statement):
                 rows = re.compile(r"(?ms)[^\n]*\n?(.*?)(^\\\.$|\Z)").match(text, place)
@@ -97,6 +94,15 @@ def _split_postgres(text):
             yield statement, copied
             begun = place
     yield _bare(text[begun:]), None
+
+
+def _has_open_body(statement):
+    """Whether the next semicolon lies within a rule's parentheses, or between a routine's BEGIN ATOMIC and its END."""
+    if not re.match(r"(?i)create\s+(or\s+replace\s+)?(rule|function|procedure)\b", statement):
+        return False
+    unquoted = _IN_POSTGRES.sub(" ", statement).lower()
+    opened = re.findall(r"\(|\bbegin\s+atomic\b|\bcase\b", unquoted)
+    return len(opened) > len(re.findall(r"\)|\bend\b", unquoted))
 
 
 def _split_mysql(text):
