@@ -16,7 +16,7 @@ class KnownFault:
 
 
 _MARIADB = ("mariadb", "mariadb-11", "aurora-mariadb")
-_MYSQL = ("mysql", "aurora-mysql")
+_MYSQL = ("mysql-8.0", "mysql-8.4", "mysql", "aurora-mysql")
 
 KNOWN_FAULTS = {
     "random column": KnownFault(
