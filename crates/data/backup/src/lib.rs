@@ -6,6 +6,7 @@
 mod chain;
 mod packs;
 mod piece;
+mod read_ahead;
 mod retention;
 
 pub use chain::{
@@ -13,6 +14,7 @@ pub use chain::{
 };
 pub use packs::{FullPack, Manifest, PACK_BYTES, Pack, Packer, Unpacker};
 pub use piece::{PIECE_BYTES_MAX, PieceError, PieceHeader, PieceReader, Slice, write_piece};
+pub use read_ahead::ReadAhead;
 pub use retention::{
     BASE_AGE_MAX_MS, BASE_PAUSE_MS, Base, Expired, Restorable, RestorePlan, Unrestorable,
     decide_expiry, decide_restore, is_base_due, restorable, retention_start,

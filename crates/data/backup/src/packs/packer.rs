@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use quorate_base::UnixMillis;
 
 use super::manifest::{CHUNK_BYTES, Chunk, FileEntry, Manifest, Pack};
+use crate::read_ahead::ReadAhead;
 
 /// A pack is full from this size on.
 pub const PACK_BYTES: usize = 64 << 20;
@@ -90,7 +91,12 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
                     self.manifest.folders.push(relative(&path)?);
                     waiting.push(path);
                 } else if kind.is_file() {
-                    self.add_file(&path, File::open(entry.path())?)?;
+                    let file = File::open(entry.path())?;
+                    if file.metadata()?.len() > CHUNK_BYTES as u64 {
+                        self.add_file(&path, ReadAhead::new(file)?)?;
+                    } else {
+                        self.add_file(&path, file)?;
+                    }
                 } else {
                     return Err(unstorable(&path));
                 }

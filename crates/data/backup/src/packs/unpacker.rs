@@ -2,9 +2,11 @@
 
 use std::fs::{DirBuilder, File};
 use std::io;
+use std::num::NonZeroU64;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{Advice, fadvise};
 use sha2::{Digest, Sha256};
 
 use super::manifest::{CHUNK_BYTES, Manifest, damaged};
@@ -88,10 +90,15 @@ impl Unpacker {
             }
             for place in places {
                 let path = self.folder.join(&self.manifest.files[place.file].path);
-                File::options()
-                    .write(true)
-                    .open(path)?
-                    .write_all_at(&bytes, place.at)?;
+                let file = File::options().write(true).open(path)?;
+                file.write_all_at(&bytes, place.at)?;
+                // This starts the write to disk, which the sync at the end would otherwise have to do all of.
+                fadvise(
+                    &file,
+                    place.at,
+                    NonZeroU64::new(chunk.bytes),
+                    Advice::DontNeed,
+                )?;
             }
         }
         Ok(())

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 use quorate_archive::Archive;
+use quorate_backup::ReadAhead;
 use quorate_base::UnixMillis;
 use quorate_engines::image;
 use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql, Wait};
@@ -89,7 +90,9 @@ impl Attempt {
                 Ok(UnixMillis::now())
             };
             return self
-                .store_packs(copied, move |packer| packer.add_tar(stream))
+                .store_packs(copied, move |packer| {
+                    packer.add_tar(ReadAhead::new(stream)?)
+                })
                 .await;
         }
         let file = self.place.root().join(PACKED);
