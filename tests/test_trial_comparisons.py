@@ -83,6 +83,11 @@ def test_a_busy_instance_raises_no_alarm(region, rds, engine):
         ["insert into emptied values ({n}, 'd')", "truncate emptied", "insert into emptied values (-1, '{n}')"],
         ["alter table altered rename column t to u", "alter table altered rename column u to t"],
     ]
+    database.ask("create table items (n int, foreign key (n) references queue (n) on delete cascade)")
+    scripts[1].insert(1, "insert into items values ({n})")
+    if engine == "mariadb":
+        database.ask("create sequence numbers nocache")
+        scripts[0].append("select nextval(numbers)")
     with repeated(database, *scripts):
         wanted = len(verdicts(rds, name)) + 3
         until(lambda: len(verdicts(rds, name)) >= wanted, WITHIN_S, "three more trials have ended", pause=0.5)

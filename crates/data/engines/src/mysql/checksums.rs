@@ -1,5 +1,6 @@
 //! Checksums of a MySQL's or MariaDB's tables under one snapshot, by ranges of their primary keys.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use mysql_async::{Row, Value};
@@ -18,8 +19,8 @@ const DOING: &str = "take checksums";
 /// A user's `ALTER TABLE` waits for one part at most, and so does a write to a table without transactions.
 const PART_BYTES: u64 = 8 << 20;
 const PART_ROWS_MAX: u64 = 50_000;
-/// A copy has a cold cache, and nobody waits for it.
-const ON_COPY_MAX: Duration = Duration::from_secs(600);
+/// For queries that no user waits behind: lists of all tables, and a copy's parts.
+const SLOW_MAX: Duration = Duration::from_secs(600);
 /// MariaDB logs some statements a moment before other sessions see their effect.
 const SETTLE: Duration = Duration::from_millis(200);
 /// How often MySQL's snapshot is taken anew, if a transaction was being committed meanwhile.
@@ -27,8 +28,13 @@ const ATTEMPTS_MAX: u32 = 50;
 
 const SESSION: &str =
     "SET SESSION sql_mode = '', time_zone = '+00:00', lock_wait_timeout = 1, NAMES utf8mb4";
+/// No snapshot covers a sequence of MariaDB.
 const TABLES: &str = "SELECT table_schema, table_name, engine, avg_row_length FROM information_schema.tables \
-    WHERE engine IS NOT NULL AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
+    WHERE engine IS NOT NULL AND table_type <> 'SEQUENCE' \
+    AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
+/// The log does not name the tables that a foreign key changes.
+const CASCADED: &str = "SELECT constraint_schema, table_name FROM information_schema.referential_constraints \
+    WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')";
 /// The other engines keep their rows elsewhere, or lose them at each start.
 const KEEP_ROWS: [&str; 3] = ["InnoDB", "MyISAM", "Aria"];
 /// The types whose order is the same in an index as in a comparison with a text.
@@ -94,6 +100,14 @@ impl RunningMysql {
         let data = self.paths().data();
         let touched = blocking(move || Touched::read(&data, &window)).await;
         let touched = touched.map_err(EngineError::io(DOING))?;
+        if touched.has_unsure_rows() {
+            let rows = self.session().ask_within(SLOW_MAX, DOING, CASCADED).await?;
+            let cascaded: BTreeSet<_> = rows
+                .iter()
+                .map(|row| (column(row, 0), column(row, 1)))
+                .collect();
+            sums.doubt(|part| cascaded.contains(&(part.database.clone(), part.table.clone())));
+        }
         let is_outside_innodb = |part: &Part| {
             let found = tables
                 .binary_search_by_key(&(&part.database, &part.table), |t| (&t.database, &t.name));
@@ -111,7 +125,7 @@ impl RunningMysql {
         let (session, mut answers) = (self.session(), Vec::new());
         session.ask(DOING, SESSION).await?;
         for part in &sums.parts {
-            let rows = session.ask_within(ON_COPY_MAX, DOING, &part.query).await;
+            let rows = session.ask_within(SLOW_MAX, DOING, &part.query).await;
             answers.push(unless_refused(rows)?.map(|rows| first(&rows)));
         }
         Ok(sums.compare(&answers))
@@ -165,10 +179,7 @@ impl Reader {
     }
 
     async fn tables(&self) -> Result<Vec<Table>, EngineError> {
-        let rows = self
-            .definitions
-            .ask_within(ON_COPY_MAX, DOING, TABLES)
-            .await?;
+        let rows = self.definitions.ask_within(SLOW_MAX, DOING, TABLES).await?;
         let table = |row: &Row| Table {
             database: column(row, 0),
             name: column(row, 1),

@@ -85,6 +85,11 @@ impl Touched {
         }
     }
 
+    /// Whether the snapshot may have rows of transactions that it does not have for certain.
+    pub(super) fn has_unsure_rows(&self) -> bool {
+        !self.unsure.is_empty()
+    }
+
     /// Whether a table may have been read in another state than that of the transactions that were seen.
     pub(super) fn may_differ(&self, database: &str, table: &str, is_outside_innodb: bool) -> bool {
         let name = (database.to_lowercase(), table.to_lowercase());
