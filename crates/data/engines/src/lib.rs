@@ -25,6 +25,7 @@ mod measure;
 pub mod memcached;
 mod modules;
 pub mod mysql;
+mod pacing;
 pub mod postgres;
 mod process;
 pub mod redis;
@@ -47,6 +48,7 @@ pub use discover_cache::{
 pub use error::EngineError;
 pub use folder::{TlsFiles, TlsPem};
 pub use logged::{LogPart, Logged};
+pub use pacing::wear_down;
 pub use process::{EngineProcess, ExitKind};
 pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot};
 pub use settings::{SettingContext, SettingInfo, SettingType};

@@ -22,6 +22,7 @@ use super::still::copy_tree;
 use super::tools::{option, run_beside};
 use super::writes::WAIT;
 use crate::error::EngineError;
+use crate::pacing::write_behind;
 use crate::process::blocking;
 
 const DOING: &str = "copy the data";
@@ -65,11 +66,11 @@ impl RunningMysql {
             run_beside(to.host(), self.paths(), MARIADB_TOOL, command).await
         };
         // Commits wait for the tool's last look at the redo log, which comes once a second by default.
-        run(
+        let copying = run(
             option("defaults-file", &account),
             &["--backup", "--log-copy-interval=10"],
-        )
-        .await?;
+        );
+        write_behind(&data, copying).await?;
         run("--no-defaults".into(), &["--prepare"]).await?;
         let completed = blocking(move || {
             let (file, bytes) = take_tools_files(&data)?;
@@ -122,7 +123,7 @@ impl RunningMysql {
             "CLONE LOCAL DATA DIRECTORY = {}",
             literal(&data.to_string_lossy())?
         );
-        self.session().ask_within(CLONE_MAX, DOING, &clone).await?;
+        write_behind(data, self.session().ask_within(CLONE_MAX, DOING, &clone)).await?;
         if !others.is_empty() {
             let (from, to) = (self.paths().data(), aside.to_owned());
             let copied =

@@ -10,9 +10,9 @@ use tokio::task::spawn_blocking;
 use quorate_archive::Archive;
 use quorate_backup::ReadAhead;
 use quorate_base::UnixMillis;
-use quorate_engines::image;
 use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql, Wait};
 use quorate_engines::postgres::{BackupPipe, MemberPaths, PostgresTools, Upstream};
+use quorate_engines::{EngineError, image, wear_down};
 
 use crate::agent::snapshot::SnapshotError;
 use crate::model::{LogOffset, SnapshotObject};
@@ -72,6 +72,9 @@ impl Attempt {
                 let (server, to, pausing) = *source;
                 let wait = server.copy(to, pausing).await?;
                 let object = self.store_folder().await?;
+                let data = self.place.data();
+                let worn = spawn_blocking(move || wear_down(&data)).await?;
+                worn.map_err(EngineError::io("free the room of the copy"))?;
                 Ok(Taken { object, wait })
             }
         }

@@ -1,0 +1,136 @@
+//! Writes and frees a large copy in small steps. Commits on the same disk wait for seconds behind gigabytes that are synced or
+//! freed at once.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::fcntl::OFlag;
+
+use crate::error::EngineError;
+use crate::process::blocking;
+
+const PAUSE: Duration = Duration::from_millis(20);
+/// Smaller growth is not worth a sync of its own.
+const STEP_BYTES: u64 = 4 << 20;
+const FREED_BYTES: u64 = 64 << 20;
+
+/// How much of each large file is synced.
+type Synced = HashMap<PathBuf, u64>;
+
+/// Runs `filling`, and syncs the files below `folder` as they grow. The programs that copy a server sync only at their end.
+pub(crate) async fn write_behind<T>(
+    folder: &Path,
+    filling: impl Future<Output = Result<T, EngineError>>,
+) -> Result<T, EngineError> {
+    tokio::select! {
+        filled = filling => filled,
+        Err(error) = keep_syncing(folder) => Err(EngineError::io(format!("sync {}", folder.display()))(error)),
+    }
+}
+
+async fn keep_syncing(folder: &Path) -> io::Result<Infallible> {
+    let mut synced = Synced::new();
+    loop {
+        let folder = folder.to_owned();
+        synced = blocking(move || sync_grown(&folder, &mut synced).map(|()| synced)).await?;
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// What is not there yet, or was renamed meanwhile, is left for the next round.
+fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
+    let mut walk = || {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let (path, found) = (entry.path(), entry.metadata()?);
+            if found.is_dir() {
+                sync_grown(&path, synced)?;
+            } else if found.len() >= synced.get(&path).unwrap_or(&0) + STEP_BYTES {
+                // The folder belongs to the engines' account.
+                let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
+                File::options()
+                    .read(true)
+                    .custom_flags(flags.bits())
+                    .open(&path)?
+                    .sync_data()?;
+                synced.insert(path, found.len());
+            }
+        }
+        io::Result::Ok(())
+    };
+    match walk() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        walked => walked,
+    }
+}
+
+/// Gives back the room of a copy's large files in small steps. Blocks.
+///
+/// # Errors
+/// Those of the files.
+pub fn wear_down(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let found = entry.metadata()?;
+        if found.is_dir() {
+            wear_down(&entry.path())?;
+        } else if found.is_file() && found.len() > FREED_BYTES {
+            let file = File::options()
+                .write(true)
+                .custom_flags(OFlag::O_NOFOLLOW.bits())
+                .open(entry.path())?;
+            // The copy shares files of the binary log with its server.
+            let steps = if file.metadata()?.nlink() == 1 {
+                found.len() / FREED_BYTES
+            } else {
+                0
+            };
+            for left in (0..steps).rev() {
+                file.set_len(left * FREED_BYTES)?;
+                file.sync_data()?;
+                std::thread::sleep(PAUSE);
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_is_worn_down_but_for_files_that_it_shares() {
+        let (top, bytes) = (tempfile::tempdir().unwrap(), 130 << 20);
+        let at = |name| top.path().join(name);
+        fs::create_dir_all(at("copy/shop")).unwrap();
+        for name in ["copy/shop/own", "shared"] {
+            File::create(at(name)).unwrap().set_len(bytes).unwrap();
+        }
+        fs::hard_link(at("shared"), at("copy/shared")).unwrap();
+        wear_down(&at("copy")).unwrap();
+        let left = ["copy/shop/own", "shared"].map(|name| fs::metadata(at(name)).unwrap().len());
+        assert_eq!(left, [0, bytes]);
+    }
+
+    #[test]
+    fn a_file_is_synced_each_time_that_it_has_grown_by_a_step() {
+        let top = tempfile::tempdir().unwrap();
+        let (folder, mut synced) = (top.path().join("data"), Synced::new());
+        sync_grown(&folder, &mut synced).unwrap();
+        fs::create_dir_all(folder.join("shop")).unwrap();
+        let path = folder.join("shop/orders.ibd");
+        let file = File::create(&path).unwrap();
+        let seen = [1, STEP_BYTES, STEP_BYTES + 1, 2 * STEP_BYTES].map(|bytes| {
+            file.set_len(bytes).unwrap();
+            sync_grown(&folder, &mut synced).unwrap();
+            synced.get(&path).map(|bytes| bytes / STEP_BYTES)
+        });
+        assert_eq!(seen, [None, Some(1), Some(1), Some(2)]);
+    }
+}
