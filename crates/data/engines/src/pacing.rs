@@ -42,7 +42,7 @@ async fn keep_syncing(folder: &Path) -> io::Result<Infallible> {
     }
 }
 
-/// What is not there yet, or was renamed meanwhile, is left for the next round.
+/// A file that is not there yet, or was renamed meanwhile, is left for the next round.
 fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
     let mut walk = || {
         for entry in fs::read_dir(folder)? {

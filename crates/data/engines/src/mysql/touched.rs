@@ -21,7 +21,7 @@ pub(super) struct Window {
     pub(super) unsure_until: Option<BinlogPlace>,
 }
 
-/// What was changed since a window began. Names are in lower case.
+/// The tables that were changed since a window began. Names are in lower case.
 #[derive(Debug, Default)]
 pub(super) struct Touched {
     /// Tables whose rows were changed by a transaction that the snapshot may have.

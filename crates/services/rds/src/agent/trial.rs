@@ -117,7 +117,7 @@ async fn try_restore(
     tried
 }
 
-/// What was compared, for users.
+/// The sentence that tells users how much was compared.
 fn compared(comparison: &Comparison, sums: Result<&TakenChecksums, &str>) -> String {
     if let Err(why) = sums {
         return format!("It was not compared with checksums of the source: {why}");

@@ -40,7 +40,7 @@ pub struct ChecksumOrder {
     pub outcome: Option<ChecksumOutcome>,
 }
 
-/// What came of a request for checksums.
+/// The outcome of a request for checksums.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChecksumOutcome {
     /// They are in the archive.

@@ -28,7 +28,7 @@ pub(super) struct RecordedSlot {
     pub(super) copy: Result<SlotCopy, String>,
 }
 
-/// What another server needs to go on with a slot.
+/// A slot's positions and files, from which another server can create it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SlotCopy {
     /// The object id of its database.

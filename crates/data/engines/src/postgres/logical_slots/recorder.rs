@@ -26,7 +26,7 @@ const REQUEST: &str = "pg_stat_tmp/quorate_slots";
 pub struct SlotRecorder {
     /// Whether the server runs with `wal_level = logical`; none before the first round.
     is_logical: Option<bool>,
-    /// What the table holds; none while that is unknown.
+    /// The record that the table holds; none while that is unknown.
     written: Option<Written>,
 }
 

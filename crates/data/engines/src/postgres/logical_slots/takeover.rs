@@ -20,7 +20,7 @@ pub struct SlotTakeover {
     obstacle: Option<String>,
 }
 
-/// What became of the former primary's logical slots.
+/// The outcome of a promotion for the former primary's logical slots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CarriedSlots {
     /// The server has all but these.
