@@ -165,7 +165,7 @@ async fn note(
     let (message, category) = match &verdict {
         Ok(compared) => (
             format!(
-                "The newest backup was restored for a test in {} s: its data is intact. {compared}",
+                "{compared}. The newest backup was restored for a test in {} s: its data is intact",
                 took_ms.div_ceil(1_000)
             ),
             EventCategory::Backup,
