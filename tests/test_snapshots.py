@@ -106,12 +106,14 @@ def test_a_later_snapshot_stores_what_changed_and_outlives_the_one_that_it_share
 
 
 def test_an_instance_goes_once_its_last_snapshot_is_there(region, rds, made, engine):
-    name = f"{engine}-again"
+    name = f"{engine}-going"
+    DATABASES[engine](region, rds.create(name, Engine=engine)).ask("create table last_words as select 7 as n")
+    rds.wait_available(name)
     rds.api.delete_db_instance(DBInstanceIdentifier=name, FinalDBSnapshotIdentifier=f"{name}-last")
     rds.wait_deleted(name)
     assert status(rds, f"{name}-last") == "available"
     restored = restore(region, rds, engine, f"{name}-last", name)
-    assert restored.one("select count(*) from ledger where id = -1") == 1
+    assert restored.one("select n from last_words") == 7
 
 
 def test_a_snapshot_that_goes_leaves_nothing_in_the_archive(region, rds, made):
@@ -123,12 +125,13 @@ def test_a_snapshot_that_goes_leaves_nothing_in_the_archive(region, rds, made):
     def stored():
         return {path.name for path in archive.iterdir() if files_below(path)}
 
+    take(rds, "unwanted", "postgres")
     before, taken = stored(), manual()
     for snapshot in taken:
         rds.api.delete_db_snapshot(DBSnapshotIdentifier=snapshot["DBSnapshotIdentifier"])
     until(lambda: not manual(), 30, "they are gone")
     assert len(before - stored()) >= len(taken) > 0, "what they had is gone, too"
-    code, _, _ = error_of(rds.api.describe_db_snapshots, DBSnapshotIdentifier="postgres-1")
+    code, _, _ = error_of(rds.api.describe_db_snapshots, DBSnapshotIdentifier="unwanted")
     assert code == "DBSnapshotNotFound"
 
 

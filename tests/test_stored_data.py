@@ -30,8 +30,13 @@ def opened(request, make_region):
 
 def eventually(expected, ask):
     """Engines that are not up yet refuse connections, each client with an error of its own."""
-    errors = (psycopg.Error, pymysql.Error, redis.RedisError)
-    until(lambda: [ask()] == [expected], OPEN_S, f"the answer {expected!r}", quiet=errors)
+
+    def is_right():
+        assert ask() == expected
+        return True
+
+    errors = (psycopg.Error, pymysql.Error, redis.RedisError, AssertionError)
+    until(is_right, OPEN_S, f"the answer {expected!r}", quiet=errors)
 
 
 def test_the_instance_has_its_rows_and_its_parameters(opened):

@@ -119,6 +119,9 @@ impl EngineProcess {
         if guarded.engine_pid.is_none() {
             return Err(match guarded.wait().await {
                 GuardExit::Locked => EngineError::AlreadyServed { data },
+                exit @ (GuardExit::LeaseLapsed | GuardExit::NodeGone) => EngineError::NotRunning {
+                    detail: exit.to_string(),
+                },
                 exit => log.explain(exit.to_string(), &data, listen),
             });
         }
@@ -221,9 +224,17 @@ impl EngineProcess {
         self.log.read()
     }
 
-    /// The most telling error for an end that nobody asked for.
+    /// The most telling error for an end before the engine served. Callers take [`EngineError::ExitedEarly`] for a
+    /// verdict on its parameters or its data, so an engine that its guard has ended is only not running.
     pub(crate) fn explain_end(&self, kind: &ExitKind) -> EngineError {
-        self.log.explain(kind.to_string(), &self.data, self.listen)
+        match kind {
+            ExitKind::Crashed { .. } | ExitKind::NoSpace(_) => {
+                self.log.explain(kind.to_string(), &self.data, self.listen)
+            }
+            _ => EngineError::NotRunning {
+                detail: kind.to_string(),
+            },
+        }
     }
 
     /// The error for a question to an engine that is gone.

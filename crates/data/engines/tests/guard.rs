@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use support::{Bed, Member, READY, eventually, harness, processes_in};
 
-use quorate_engines::Deadline;
+use quorate_engines::{Deadline, EngineError};
 use quorate_engines::postgres::ExitKind;
 
 /// A backend that does not look up for a long time.
@@ -185,6 +185,16 @@ async fn closing_the_pipe_or_letting_the_lease_lapse_kills_the_engine() {
     assert_eq!(running.process().exited().await, ExitKind::LeaseLapsed);
     assert!(processes_in(&member.paths.data()).is_empty());
     assert!(!running.process().set_lease(None));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_start_that_outlasts_the_lease_is_not_blamed_on_the_engine() {
+    let bed = Bed::new();
+    let member = made(&bed).await;
+    let lapsed = Some(Deadline::after(Duration::ZERO));
+    let started = member.server.start(member.config(), lapsed, READY).await;
+    let error = started.err().unwrap();
+    assert!(matches!(error, EngineError::NotRunning { .. }), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

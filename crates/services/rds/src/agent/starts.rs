@@ -105,8 +105,12 @@ impl Member {
         let without = self.starts.withheld.clone();
         let engine = match self.launch(look, start, &without).await {
             Err(error) if is_refusal(&error) && self.starts.searched != digest => {
-                self.starts.searched = digest;
-                self.launch_without(look, start, error).await?
+                let found = self.launch_without(look, start, error).await;
+                // A search that was cut short, or that had nothing to find, is made again at the next refusal.
+                if found.as_ref().map_or_else(is_refusal, |_| !self.starts.withheld.is_empty()) {
+                    self.starts.searched = digest;
+                }
+                found?
             }
             launched => launched?,
         };
@@ -195,11 +199,16 @@ impl Member {
             .map_or_else(Vec::new, |group| suspects(group, &refused.to_string()));
         let singly = suspects.iter().take(SUSPECTS_MAX);
         let mut tries: Vec<BTreeSet<String>> = singly.map(|name| [name.clone()].into()).collect();
+        if !suspects.is_empty() {
+            // An engine that was killed as it started would start without any one of them, and also with all.
+            tries.insert(0, BTreeSet::new());
+        }
         if suspects.len() > 1 {
             tries.push(suspects.into_iter().collect());
         }
         for without in tries {
             match self.launch(look, start, &without).await {
+                Ok(engine) if without.is_empty() => return Ok(engine),
                 Ok(engine) => {
                     self.withhold(look, without, &reason).await?;
                     return Ok(engine);
