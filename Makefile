@@ -164,7 +164,8 @@ differential: build $(VENV)/ready ## Compare DynamoDB's answers with another imp
 judge: build roots prefixes $(VENV)/ready ## Play SQL on each engine and compare all copies, for hours (ENGINE=mariadb SEEDS=200 FROM=1; SQL=FOLDER).
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m judge \
 		$(if $(ENGINE),--engine $(ENGINE)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) \
-		$(if $(ROUND),--round $(ROUND)) $(if $(SHRINK),--shrink $(SHRINK)) $(if $(WITHOUT),--without $(WITHOUT)) \
+		$(if $(ROUND),--round $(ROUND)) $(if $(EVERY),--every $(EVERY)) \
+		$(if $(SHRINK),--shrink $(SHRINK)) $(if $(WITHOUT),--without $(WITHOUT)) \
 		$(if $(KNOWN),--known) $(if $(REFUSALS),--refusals) $(if $(SQL),--sql '$(SQL)')
 
 # Only the checks of the console's files need these. Building Quorate does not.

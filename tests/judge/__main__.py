@@ -22,6 +22,7 @@ def parse():
     parser.add_argument("--seeds", type=int, default=200, help="how many seeds each engine plays")
     parser.add_argument("--from", dest="first", type=int, default=1, help="the first seed")
     parser.add_argument("--round", type=int, default=5, help="how many seeds share a database and its restores")
+    parser.add_argument("--every", type=int, default=1, help="one in so many seeds has an action of the service")
     parser.add_argument("--shrink", type=int, default=600, help="seconds to look for a failure's shortest steps")
     parser.add_argument("--known", action="store_true", help="also use the rules of known faults")
     parser.add_argument("--without", **listed, default=[], help="rules of the grammar to leave out")
@@ -34,8 +35,8 @@ def parse():
         parser.error(f"the grammar has no rule {', '.join(unknown)}")
     if asked.sql and not (asked.sql.is_dir() and foreign.workloads(asked.sql)):
         parser.error(f"{asked.sql} is no folder with .sql or .test files")
-    if min(asked.seeds, asked.round) < 1:
-        parser.error("--seeds and --round must be at least 1")
+    if min(asked.seeds, asked.round, asked.every) < 1:
+        parser.error("--seeds, --round and --every must be at least 1")
     return asked
 
 
@@ -49,7 +50,7 @@ def verdicts(region, engine, asked):
     end = asked.first + asked.seeds
     for first in range(asked.first, end, asked.round):
         seeds = range(first, min(first + asked.round, end))
-        verdict = judge_seeds(region, engine, seeds, asked.shrink, asked.known, asked.without)
+        verdict = judge_seeds(region, engine, seeds, asked.shrink, asked.known, asked.without, asked.every)
         yield f"seeds {seeds[0]} to {seeds[-1]}", verdict
 
 

@@ -20,10 +20,10 @@ class Verdict:
     report: str
 
 
-def judge_seeds(region, engine, seeds, shrink_s, with_known_faults=False, without=()):
+def judge_seeds(region, engine, seeds, shrink_s, with_known_faults=False, without=(), every=1):
     """Plays a range of seeds on one database."""
     subject = new_subject(region, engine)
-    steps = draw_round(engine, seeds, subject.actions, with_known_faults, without)
+    steps = draw_round(engine, seeds, subject.actions, with_known_faults, without, every)
     outcome = try_steps(subject, steps)
     lines = _explain(region, engine, steps, outcome, shrink_s)
     accepted = 1 - len(outcome.refused) / outcome.statements
@@ -33,6 +33,7 @@ def judge_seeds(region, engine, seeds, shrink_s, with_known_faults=False, withou
     lines += [f"Not compared: {sentence}" for sentence in outcome.unreadable]
     if lines:
         again = f"make judge ENGINE={engine.name} FROM={seeds[0]} SEEDS={len(seeds)} ROUND={len(seeds)}"
+        again += f" EVERY={every}" if every > 1 else ""
         again += " KNOWN=1" * with_known_faults + (f" WITHOUT={','.join(without)}" if without else "")
         lines.insert(0, f"Seeds {seeds[0]} to {seeds[-1]} fail on {engine.name}. To play them again: {again}")
     return Verdict(outcome, "\n".join(lines))

@@ -13,22 +13,23 @@ STATEMENTS_OF_SEED = 200
 _RESUMED = 0.04
 
 
-def draw_round(engine, seeds, actions, with_known_faults=False, without=()):
-    """The steps of several seeds on one database: each seed's statements with one of `actions` among them.
+def draw_round(engine, seeds, actions, with_known_faults=False, without=(), every=1):
+    """The steps of several seeds on one database: their statements, with one of `actions` among those of `every` so many seeds.
 
     A round has one snapshot and one recorded moment, as restores cost far more than statements.
     """
     actions = [action for action in actions if with_known_faults or action not in actions_off(engine)]
-    chosen = []
-    for seed in seeds:
+    chosen = {}
+    for seed in (seed for seed in seeds if seed % every == 0):
         # In turn, so that a few seeds in a row have every action. There is one later version only.
-        action = actions[seed % len(actions)]
-        chosen.append(REBOOT if action == UPGRADE and action in chosen else action)
-    off = {*without, *(() if with_known_faults else rules_off(engine, chosen))}
+        action = actions[seed // every % len(actions)]
+        chosen[seed] = REBOOT if action == UPGRADE and action in chosen.values() else action
+    off = {*without, *(() if with_known_faults else rules_off(engine, chosen.values()))}
     blocks = []
-    for seed, action in zip(seeds, chosen, strict=True):
+    for seed in seeds:
         own = draw_statements(engine.dialect, seed, off)
-        own.insert(random.Random(seed).randint(len(own) // 3, len(own) - 1), [action])
+        if seed in chosen:
+            own.insert(random.Random(seed).randint(len(own) // 3, len(own) - 1), [chosen[seed]])
         blocks += own
     places = random.Random(f"round {seeds[0]}")
     for recording in (SNAPSHOT, MOMENT):
