@@ -17,6 +17,22 @@ def test_a_database_that_is_dropped_after_the_moment_is_there(region, rds):
         rds.ask_delete(name)
 
 
+def test_a_sequence_that_was_unlogged_hands_out_no_value_twice(region, rds):
+    source = Database(region, rds.create("staged"))
+    wait_restorable(rds, "staged")
+    with source.connect() as session:
+        session.execute("create unlogged table loaded (id int primary key generated always as identity)")
+        session.execute("create unlogged sequence tickets")
+        for change in ("select 1", "alter table loaded set logged", "alter sequence tickets set logged"):
+            session.execute(change)
+            session.execute("insert into loaded default values; select nextval('tickets')")
+    copy = restore(rds, source, "again")
+    assert copy.one("insert into loaded default values returning id") > 3
+    assert copy.one("select nextval('tickets')") > 3
+    for name in ("staged", "again"):
+        rds.ask_delete(name)
+
+
 def test_higher_limits_and_a_prepared_transaction_come_up_in_a_smaller_class_and_the_default_group(region, rds):
     (default,) = rds.api.describe_db_engine_versions(Engine="postgres", DefaultOnly=True)["DBEngineVersions"]
     family = default["DBParameterGroupFamily"]

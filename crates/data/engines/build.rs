@@ -31,6 +31,8 @@ const MODULES: [(&str, &[&str]); 2] = [
             "connection.c",
             "user_code.c",
             "followers.c",
+            "own_queries.c",
+            "sequences.c",
             "master_user.c",
         ],
     ),

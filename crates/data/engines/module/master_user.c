@@ -6,9 +6,7 @@
  * rds_superuser looks after them. Nobody gets a role or a function that reaches further. What decides is the parsed
  * statement, never its text.
  *
- * - An error needs no care: the end of the transaction, or of the subtransaction, restores the user (xact.c).
- * - Our own queries see pg_catalog alone, whatever the session's search_path.
- * - Within a restricted operation nothing is done: a superuser's maintenance of a user's table calls code of that user.
+ * Within a restricted operation nothing is done: a superuser's maintenance of a user's table calls code of that user.
  */
 
 /* plannodes.h: where a planned statement has the parsed one. */
@@ -68,20 +66,6 @@ extern const char *GetCommandTagName(int tag);
 extern List *raw_parser(const char *text, int mode);
 extern void changeDependencyOnOwner(Oid catalog, Oid object, Oid owner);
 
-/* spi.h */
-typedef struct
-{
-	void *description;
-	void **rows;
-} Answer;
-extern Answer *SPI_tuptable;
-extern uint64_t SPI_processed;
-extern int SPI_connect(void);
-extern int SPI_finish(void);
-extern int SPI_execute(const char *text, bool read_only, long limit);
-extern char *SPI_getvalue(void *row, void *description, int column);
-extern void *SPI_palloc(size_t size);
-
 /* A kind of thing that a statement makes, and how its catalog calls the columns. */
 typedef struct
 {
@@ -100,44 +84,6 @@ static const Made MADE[] = {
 };
 
 static Utility next_utility;
-
-/* Whom the server goes back to once it has been the administrator, with nothing but pg_catalog in sight. */
-typedef struct
-{
-	Oid user;
-	int context;
-	int level;
-} Origin;
-
-static Origin elevate(void)
-{
-	Origin from;
-
-	GetUserIdAndSecContext(&from.user, &from.context);
-	SetUserIdAndSecContext(ADMINISTRATOR, from.context | SECURITY_LOCAL_USERID_CHANGE);
-	from.level = NewGUCNestLevel();
-	set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
-	SPI_connect();
-	return from;
-}
-
-static void go_back(Origin from)
-{
-	SPI_finish();
-	AtEOXact_GUC(true, from.level);
-	SetUserIdAndSecContext(from.user, from.context);
-}
-
-static bool holds(const char *condition)
-{
-	Origin from = elevate();
-	bool answer;
-
-	SPI_execute(psprintf("SELECT WHERE %s", condition), false, 1);
-	answer = SPI_processed == 1;
-	go_back(from);
-	return answer;
-}
 
 /* Whether an extension is a pg_repack that serves superusers alone: before 1.5.2. */
 #define REPACKS_FOR_SUPERUSERS \
@@ -373,6 +319,7 @@ static void utility(void *planned, const char *text, bool read_only, int context
 	next_utility(planned, text, read_only, context, parameters, environment, receiver, completion);
 	if (members)
 		keep_members(members);
+	log_sequences(tag, text);
 	if (!is_elevated)
 		return;
 	SetUserIdAndSecContext(user, security);
