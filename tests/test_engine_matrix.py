@@ -136,6 +136,9 @@ def test_a_moment_is_restored(site):
     rds = site.rds
     rds.wait("shop", lambda found: found.get("LatestRestorableTime"), "there is a base")
     site.shop.ask("create table moments (n int primary key)")
+    if isinstance(site.shop, MysqlDatabase):
+        # The replay then has to go from one file to the next.
+        site.shop.ask("flush binary logs")
     site.shop.ask("insert into moments values (1)")
     # Binary logs have whole seconds: the moment has one to itself.
     second = datetime.timedelta(seconds=1)

@@ -14,6 +14,7 @@ use super::events::wake_events;
 use super::flavour::Flavour;
 use super::follow::{sequence, text};
 use super::gtid_set::GtidSet;
+use super::install::MysqlVersion;
 use super::relay::{BinlogLeg, Relay, Until};
 use super::running::RunningMysql;
 use super::server::MysqlServer;
@@ -28,6 +29,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const DOING: &str = "replay the binary log";
 /// What the servers call the relay logs of the channel `restore`. A channel of its own meets no note that came with the copy.
 const RELAY_STEM: &str = "relay-restore";
+/// Each file of MySQL's log starts the clock of its parallel applier anew. An earlier one stops there with error 1755.
+const PARALLEL_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
 
 /// The statements and columns of that channel.
 struct Channel {
@@ -149,6 +152,11 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
         Flavour::Mariadb => OF_MARIADB,
         Flavour::Mysql => OF_MYSQL,
     };
+    if server.flavour() == Flavour::Mysql && server.version() < PARALLEL_SINCE {
+        server
+            .run(DOING, "SET GLOBAL replica_parallel_workers = 0")
+            .await?;
+    }
     let (change, first, changed) = (channel.change, &relay.files[0], channel.changed);
     for sql in [
         "SET GLOBAL sync_binlog = 0, GLOBAL innodb_flush_log_at_trx_commit = 0",
