@@ -1,11 +1,14 @@
 """A MySQL or MariaDB is restored whatever ran on it, and says so when its log cannot be continued."""
 
+import itertools
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
 import pytest
 
 from harness import faults, roots
+from harness.files import files_below
 from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
 from harness.restores import moment, restore, wait_restorable
@@ -145,6 +148,49 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, engine, source):
     rds.delete("later")
     rds.wait_available(NAME)
     rds.modify(NAME, MultiAZ=False)
+
+
+@pytest.mark.parametrize("engine", ["mariadb"], indirect=True)
+@pytest.mark.parametrize(("other", "stored_format"), [("MyISAM", 3), ("Aria", 2)])
+def test_a_snapshot_is_whole_while_tables_come_and_go(region, rds, source, other, stored_format):
+    """It is streamed, but not past such changes of Aria tables: mariadb-backup loses those."""
+    source.ask("create table large as select seq id, repeat('x', 10000) body from seq_1_to_14000")
+    is_over = threading.Event()
+
+    def migrate():
+        """Each table has its number as its only row, from the moment when it has its final name."""
+        with source.connect() as session:
+            for n in itertools.takewhile(lambda _: not is_over.is_set(), itertools.count()):
+                kind = ("InnoDB", other)[n % 2]
+                session.execute(f"create table begun_{n} (n int primary key) engine = {kind} select {n} n")
+                session.execute(f"alter table begun_{n} force")
+                session.execute(f"rename table begun_{n} to step_{n}")
+                session.execute(f"drop table if exists `step_{n - 20}`")
+
+    with ThreadPoolExecutor() as pool:
+        migrating = pool.submit(migrate)
+        try:
+            source.wait("select count(*) >= 20 from information_schema.tables where table_name rlike '^step_'", 1)
+            rds.wait_available(NAME)
+            rds.api.create_db_snapshot(DBInstanceIdentifier=NAME, DBSnapshotIdentifier="busy")
+            waiting = {"Delay": 1, "MaxAttempts": 90}
+            rds.api.get_waiter("db_snapshot_available").wait(DBSnapshotIdentifier="busy", WaiterConfig=waiting)
+        finally:
+            is_over.set()
+        migrating.result()
+    newest = max(files_below(region.data / "archive/rds/snapshot", ".manifest.data/*"), key=lambda path: path.stat().st_mtime)
+    assert newest.read_bytes().startswith(b"quorate-snapshot %d\n" % stored_format), region.log_tail()
+    rds.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="busy", DBSnapshotIdentifier="busy")
+    taken = MysqlDatabase(region, rds.wait_available("busy"))
+    steps = sorted(int(name.removeprefix("step_")) for (name,) in taken.ask("show tables like 'step%'"))
+    assert len(steps) in (20, 21)
+    assert [taken.one(f"select n from step_{n}") for n in steps] == list(range(steps[0], steps[-1] + 1))
+    assert taken.one("select count(*) from large") == 14_000
+    check_tables(taken)
+    rds.delete("busy")
+    rds.api.delete_db_snapshot(DBSnapshotIdentifier="busy")
+    left = [name for (name,) in source.ask("show tables like 'step%'")]
+    source.ask(f"drop table large, {', '.join(left)}")
 
 
 def test_a_statement_that_the_server_cannot_parse_again_ends_the_chain(rds, source, restored):

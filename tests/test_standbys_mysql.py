@@ -143,8 +143,32 @@ def test_values_that_each_server_would_draw_itself_are_the_same_in_every_copy(re
     assert orders.ask(read) == drawn
     assert restore(rds, orders, "copy").ask(read) == drawn
     until(lambda: replica.ask(read) == drawn, WITHIN_S, "the replica is equal", quiet=replica.ERRORS)
-    rds.wait_event(NAME, "default has other values")
+    rds.wait_event(NAME, "fills with its own values")
     for name in ("replica", "copy"):
+        rds.delete(name)
+
+
+def test_rows_that_get_a_counter_have_the_same_numbers_in_every_copy(region, rds, engine):
+    read = "select page, id from visit order by page"
+    database = MysqlDatabase(region, rds.create("counted", Engine=engine, MultiAZ=True))
+    _, standby = faults.wait_in_sync(region, "counted", WITHIN_S)
+    wait_restorable(rds, "counted")
+    database.ask("create table visit (page int)")
+    # The primary stores rows as they are inserted, and its copies as they are committed.
+    with database.connect() as slow:
+        slow.execute("begin")
+        slow.execute("insert into visit values (1)")
+        database.ask("insert into visit values (2)")
+        slow.execute("commit")
+    database.ask("alter table visit add id int auto_increment primary key")
+    assert database.ask(read) == [(1, 1), (2, 2)]
+    rds.wait_event("counted", "fills with its own values")
+    assert restore(rds, database, "copy").ask(read) == [(1, 1), (2, 2)]
+    rds.wait_available("counted")
+    rds.api.reboot_db_instance(DBInstanceIdentifier="counted", ForceFailover=True)
+    faults.wait_primary(region, "counted", standby, WITHIN_S)
+    database.wait("select id from visit where page = 1", 1)
+    for name in ("counted", "copy"):
         rds.delete(name)
 
 
@@ -188,6 +212,35 @@ def test_a_dump_of_all_databases_locks_nobody_out(region, rds, orders):
     fail_over(region, rds, orders)
     orders.ask("call mysql.rds_show_configuration()")
     faults.wait_in_sync(region, NAME, WITHIN_S)
+
+
+def test_a_position_in_the_log_of_the_replaced_primary_is_refused_and_not_misread(region, rds, engine):
+    database = MysqlDatabase(region, rds.create("captured", Engine=engine, MultiAZ=True))
+    _, standby = faults.wait_in_sync(region, "captured", WITHIN_S)
+    database.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
+    database.ask("flush binary logs")
+    kept = database.ask("show binary logs")[-1][0]
+    rds.wait_available("captured")
+    rds.api.reboot_db_instance(DBInstanceIdentifier="captured", ForceFailover=True)
+    faults.wait_primary(region, "captured", standby, WITHIN_S)
+    rds.wait_event("captured", "has a binary log of its own")
+    with pytest.raises(pymysql.Error, match="Could not find target log"):
+        database.ask(f"show binlog events in '{kept}'")
+    rds.delete("captured")
+
+
+def test_a_replaced_primary_follows_with_the_tables_that_it_had_open(region, rds, orders):
+    orders.ask("create table counted (id int primary key, n int) engine = MyISAM checksum 1 delay_key_write 1")
+    orders.ask("insert into counted values (1, 0), (2, 0)")
+    fail_over(region, rds, orders)
+    _, standby = faults.wait_in_sync(region, NAME, WITHIN_S)
+    orders.ask("create table recounted like counted")
+    orders.ask("update counted set n = 7 where id = 2")
+    fail_over(region, rds, orders)
+    assert faults.zone_of(region, NAME, "primary") == standby
+    assert orders.one("select n from counted where id = 2") == 7
+    assert not [event for event in rds.events(NAME) if "could not apply" in event]
+    orders.ask("drop table counted, recounted")
 
 
 def test_a_policy_for_passwords_keeps_no_server_from_starting(region, rds, engine, orders):

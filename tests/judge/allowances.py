@@ -54,6 +54,9 @@ def is_allowed(original, copy, allowed):
         case Unlogged(), Unlogged():
             if copy.is_initial and Allowed.UNLOGGED_EMPTY in allowed:
                 return True
+            if isinstance(copy.value, Sequence) and Allowed.UNLOGGED_EMPTY in allowed:
+                # One that was logged before goes back to where it was when that ended.
+                return (original.value.next - copy.value.next) * copy.value.step >= 0
             return is_allowed(original.value, copy.value, allowed)
         case EventStatus(), EventStatus():
             return Allowed.EVENTS_PAUSED in allowed and copy.status in _PAUSED

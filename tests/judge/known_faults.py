@@ -24,6 +24,11 @@ KNOWN_FAULTS = {
         _MARIADB,
         ("add_random_column",),
     ),
+    "counter column": KnownFault(
+        "Each server numbers the rows for an added AUTO_INCREMENT column, so followers are copied afresh.",
+        _MARIADB + _MYSQL,
+        ("add_counter_column",),
+    ),
     "column from a sequence": KnownFault(
         "ALTER TABLE that adds a column with the default nextval() stops followers with error 1950.",
         _MARIADB,
@@ -58,11 +63,6 @@ KNOWN_FAULTS = {
         "A failed CREATE OR REPLACE TABLE drops the old table. A standby does not log that, so restores can keep it.",
         _MARIADB[:2],
         ("replace_table_fails",),
-    ),
-    "damaged MyISAM index": KnownFault(
-        "A server that was killed follows with its damaged MyISAM index, and its applier stops with error 126.",
-        _MYSQL,
-        ("myisam_with_delayed_keys",),
     ),
     "crashed ARCHIVE table": KnownFault(
         "A replica that is killed, or cloned from a running cluster, has its ARCHIVE tables marked as crashed.",

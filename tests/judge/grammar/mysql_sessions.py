@@ -40,7 +40,7 @@ def definitions_under_setting(draft):
         f"create table {name} (n int, at timestamp default '2020-06-01 12:00:00', note varchar(20) default 'a\\\\b')",
         f"insert into {name} (n) values (1), (2)",
         f"alter table {name} modify at datetime, add seen datetime(6) default now(6)",
-        f"alter table {name} add id int auto_increment primary key",
+        f"alter table {name} modify n int auto_increment primary key",
         f"create view {draft.name('view')} as select 'ü' x, n from {name}",
     )
 

@@ -12,8 +12,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use support::{Bed, Member, READY, eventually, harness, processes_in};
 
-use quorate_engines::{Deadline, EngineError};
 use quorate_engines::postgres::ExitKind;
+use quorate_engines::{Deadline, EngineError};
 
 /// A backend that does not look up for a long time.
 const BUSY: &str = "SELECT count(*) FROM pg_proc a, pg_proc b, pg_proc c";

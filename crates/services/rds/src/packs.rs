@@ -135,12 +135,12 @@ pub(crate) async fn read_if_whole(
     }
 }
 
-/// Lays a snapshot's files down in an empty folder. Nothing is synced.
+/// Lays a snapshot's files down in an empty folder. Nothing is synced. True if they are still to be prepared.
 pub(crate) async fn unpack(
     archive: &Archive,
     object: &SnapshotObject,
     folder: &Path,
-) -> Result<(), PacksError> {
+) -> Result<bool, PacksError> {
     let (manifest, folder) = (read_manifest(archive, object).await?, folder.to_owned());
     let begun = spawn_blocking(move || Unpacker::begin(manifest, &folder)).await;
     let unpacker = Arc::new(begun.map_err(io::Error::from)??);
@@ -152,7 +152,8 @@ pub(crate) async fn unpack(
         let (unpacker, bytes) = (unpacker.clone(), fetched?);
         laying = Some(spawn_blocking(move || unpacker.lay_down(number, &bytes)));
     }
-    Ok(finish(laying).await?)
+    finish(laying).await?;
+    Ok(unpacker.manifest().is_unprepared())
 }
 
 async fn finish(work: Option<tokio::task::JoinHandle<io::Result<()>>>) -> io::Result<()> {

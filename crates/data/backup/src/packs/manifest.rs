@@ -1,6 +1,7 @@
 //! The manifest of a snapshot: its files, and the packs that hold their chunks.
 //!
-//! Format 2 of snapshots: the line `quorate-snapshot 2`, then the manifest in postcard, in zstd with its checksum.
+//! Format 2 of snapshots: the line `quorate-snapshot 2`, then the manifest in postcard, in zstd with its checksum. Format 3 has
+//! the line `quorate-snapshot 3`, and is the same but for its meaning: the engine's tool must prepare the files before a start.
 
 use std::io::{self, Write};
 use std::path::{Component, Path};
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 
 const MAGIC: &[u8] = b"quorate-snapshot 2\n";
+const UNPREPARED_MAGIC: &[u8] = b"quorate-snapshot 3\n";
 /// Bytes of a chunk, but for the last one of a file.
 pub(super) const CHUNK_BYTES: usize = 4 << 20;
 /// An older pack is not shared further. So damage to one reaches a week of snapshots at most.
@@ -23,6 +25,8 @@ pub struct Manifest {
     pub(super) files: Vec<FileEntry>,
     pub(super) chunks: Vec<Chunk>,
     pub(super) packs: Vec<Pack>,
+    #[serde(skip)]
+    pub(super) is_unprepared: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +64,12 @@ impl Manifest {
         &self.packs
     }
 
+    /// Whether the engine's tool must prepare the files before a server starts on them.
+    #[must_use]
+    pub fn is_unprepared(&self) -> bool {
+        self.is_unprepared
+    }
+
     /// Bytes of all files.
     #[must_use]
     pub fn data_bytes(&self) -> u64 {
@@ -86,7 +96,12 @@ impl Manifest {
     /// # Errors
     /// When there is no memory to compress with.
     pub fn encode(&self) -> io::Result<Vec<u8>> {
-        let mut packed = zstd::Encoder::new(MAGIC.to_vec(), 1)?;
+        let magic = if self.is_unprepared {
+            UNPREPARED_MAGIC
+        } else {
+            MAGIC
+        };
+        let mut packed = zstd::Encoder::new(magic.to_vec(), 1)?;
         packed.include_checksum(true)?;
         packed.write_all(&postcard::to_stdvec(self).map_err(io::Error::other)?)?;
         packed.finish()
@@ -97,10 +112,14 @@ impl Manifest {
     /// # Errors
     /// [`io::ErrorKind::InvalidData`] when it is damaged or of another version.
     pub fn decode(bytes: &[u8]) -> io::Result<Manifest> {
-        let packed = bytes.strip_prefix(MAGIC);
+        let unprepared = bytes.strip_prefix(UNPREPARED_MAGIC);
+        let packed = unprepared.or(bytes.strip_prefix(MAGIC));
         let packed = packed.ok_or_else(|| damaged("its manifest has an unknown version"))?;
         let plain = zstd::decode_all(packed).map_err(damaged)?;
-        let manifest: Manifest = postcard::from_bytes(&plain).map_err(damaged)?;
+        let manifest = Manifest {
+            is_unprepared: unprepared.is_some(),
+            ..postcard::from_bytes(&plain).map_err(damaged)?
+        };
         if manifest.is_sound() {
             Ok(manifest)
         } else {

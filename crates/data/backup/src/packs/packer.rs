@@ -124,6 +124,11 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         Ok(())
     }
 
+    /// Says that the engine's tool must prepare the files before a server starts on them.
+    pub fn mark_unprepared(&mut self) {
+        self.manifest.is_unprepared = true;
+    }
+
     /// Stores the last pack, and tells what the snapshot consists of.
     ///
     /// # Errors
@@ -139,7 +144,11 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         Ok(self.manifest)
     }
 
-    fn add_file(&mut self, path: &Path, mut from: impl Read) -> io::Result<()> {
+    /// Adds one file, by its path in the data folder.
+    ///
+    /// # Errors
+    /// As [`Packer::add_tree`].
+    pub fn add_file(&mut self, path: &Path, mut from: impl Read) -> io::Result<()> {
         let (mut chunks, mut bytes) = (Vec::new(), Vec::with_capacity(CHUNK_BYTES));
         while from
             .by_ref()

@@ -164,3 +164,25 @@ fn damage_is_refused() {
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 }
+
+#[test]
+fn a_snapshot_that_was_stored_in_format_2_comes_back_and_needs_no_preparing() {
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/snapshot-2");
+    let manifest = Manifest::decode(&fs::read(stored.join("manifest")).unwrap()).unwrap();
+    let (mut world, pack) = (World::new(), "pack-00000000");
+    world
+        .archive
+        .insert(pack.to_owned(), fs::read(stored.join(pack)).unwrap());
+    let restored = world.restore(&manifest).unwrap();
+    assert_eq!(restored[Path::new("base/table")], b"rows of a table\n");
+    assert_eq!((restored.len(), manifest.is_unprepared()), (4, false));
+}
+
+#[test]
+fn a_snapshot_that_is_still_to_be_prepared_has_format_3() {
+    let mut packer = Packer::new(String::new(), UnixMillis(0), PACK_BYTES, |_| Ok(())).unwrap();
+    packer.mark_unprepared();
+    let stored = packer.finish().unwrap().encode().unwrap();
+    assert!(stored.starts_with(b"quorate-snapshot 3\n"));
+    assert!(Manifest::decode(&stored).unwrap().is_unprepared());
+}

@@ -153,7 +153,7 @@ impl RunningMysql {
 
     /// Fails at a statement in the parts that gives no copy the server's data. The first `archived` transactions are old.
     async fn check_statements(&self, parts: &[LogPart], archived: u64) -> Result<(), EngineError> {
-        let is_mariadb = self.flavour() == Flavour::Mariadb;
+        let flavour = self.flavour();
         for part in parts {
             let (path, from, end) = (part.path.clone(), part.at, part.at + part.bytes);
             let read = blocking(move || {
@@ -161,7 +161,7 @@ impl RunningMysql {
                 let mut log = LogReader::open(&path)?;
                 log.go_to(from)?;
                 log.each_statement(end, archived, |statement| {
-                    has_unrepeatable |= is_mariadb && is_unrepeatable(statement.text);
+                    has_unrepeatable |= is_unrepeatable(flavour, statement.text);
                     programs.extend(Program::of(statement));
                 })?;
                 Ok((has_unrepeatable, programs))

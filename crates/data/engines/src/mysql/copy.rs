@@ -1,16 +1,18 @@
 //! A copy of a running server's data, as a crash at one moment would leave it: which way it is made.
 //!
-//! The engines' own means copy while clients work (`hot_copy`), and take some seconds however small the data is. Pausing the server
-//! (`still`) needs nothing of the engine, and lasts as long as the copy.
+//! The engines' own means copy while clients work (`backup_tool`, `clone`), and take some seconds however small the data is.
+//! Pausing the server (`still`) needs nothing of the engine, and lasts as long as the copy.
 
 use std::io::{self, Read};
 use std::path::Path;
 use std::{fmt, fs};
 
+use super::backup_tool::has_tool;
 use super::binlog::{first_for_recovery, log_files};
 use super::config::MysqlConfig;
+use super::flavour::Flavour;
 use super::running::RunningMysql;
-use super::server::MysqlServer;
+use super::server::{MysqlHost, MysqlServer};
 use crate::error::EngineError;
 use crate::process::blocking;
 
@@ -82,17 +84,45 @@ impl RunningMysql {
         to: CopyPlace,
         pausing: Pausing,
     ) -> Result<Option<Wait>, EngineError> {
-        let is_small = self.paths().data_bytes()? <= BRIEF_PAUSE_BYTES_MAX;
         let why = match pausing {
-            _ if is_small => None,
+            _ if self.is_small()? => None,
             Pausing::Always => Some("copying it while it works has failed"),
             Pausing::IfNeeded => match self.lacks_for_hot_copy(to.server.host()).await? {
-                None => return self.hot_copy(to).await,
+                None if self.flavour() == Flavour::Mysql => return self.copy_by_plugin(to).await,
+                None => return self.copy_by_tool(&to.server).await.map(|()| None),
                 lacks => lacks,
             },
         };
         self.copy_still(&to.server.paths().data()).await?;
         Ok(why.map(Wait::Paused))
+    }
+
+    /// Whether [`RunningMysql::stream_copy`] is the way to copy the server. MySQL's plugin only writes into a folder.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn streams_copy(&self, host: &MysqlHost) -> Result<bool, EngineError> {
+        Ok(self.flavour() == Flavour::Mariadb && has_tool(&host.install) && !self.is_small()?)
+    }
+
+    /// Why the server cannot be copied while it works; none when it can.
+    pub(crate) async fn lacks_for_hot_copy(
+        &self,
+        host: &MysqlHost,
+    ) -> Result<Option<&'static str>, EngineError> {
+        Ok(match self.flavour() {
+            Flavour::Mariadb if !has_tool(&host.install) => {
+                Some("mariadb-backup is not installed beside the server")
+            }
+            Flavour::Mysql if !self.has_clone_plugin().await? => {
+                Some("the server lacks the clone plugin")
+            }
+            _ => None,
+        })
+    }
+
+    fn is_small(&self) -> Result<bool, EngineError> {
+        Ok(self.paths().data_bytes()? <= BRIEF_PAUSE_BYTES_MAX)
     }
 }
 
@@ -120,7 +150,7 @@ pub(super) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Res
 }
 
 /// Removes the files of a copy's binary log that its server does not need to start. Blocks.
-fn drop_old_log(data: &Path) -> io::Result<()> {
+pub(super) fn drop_old_log(data: &Path) -> io::Result<()> {
     let files = log_files(data)?;
     let Some(last) = files.last() else {
         return Ok(());
@@ -131,6 +161,17 @@ fn drop_old_log(data: &Path) -> io::Result<()> {
         .try_for_each(|name| fs::remove_file(data.join(name)))?;
     let index: String = kept.iter().map(|name| format!("./{name}\n")).collect();
     fs::write(data.join("binlog.index"), index)
+}
+
+/// Removes some of the files at the top of a folder.
+pub(super) fn remove_files(folder: &Path, goes: impl Fn(&Path) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() && goes(&entry.path()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a file of a data folder belongs to the binary log.

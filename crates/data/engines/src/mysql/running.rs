@@ -22,6 +22,7 @@ use super::log_retention::Started;
 use super::memory_tables;
 use super::own_accounts::{AccountWatch, AdminAccount};
 use super::paths::MysqlPaths;
+use super::repair::repair_tables;
 use super::standby::{NO_SUCH_THREAD, waits};
 use super::standing::default_of;
 use super::unrepeatable::{DIFFERS, LookedThrough};
@@ -190,7 +191,7 @@ impl RunningMysql {
         self.config.lock().await.clone()
     }
 
-    /// Waits until the server has recovered and lets the administrator in.
+    /// Waits until the server has recovered and lets the administrator in. A follower has repaired its tables then.
     ///
     /// # Errors
     /// [`EngineError::ExitedEarly`], [`EngineError::NoSpace`], [`EngineError::PortInUse`] when it ended;
@@ -205,6 +206,9 @@ impl RunningMysql {
             }
             let left = within.saturating_sub(since.elapsed());
             match tokio::time::timeout(left, self.admin.connect()).await {
+                Ok(Ok(())) if self.config().await.role.follows() => {
+                    return repair_tables(self).await;
+                }
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(error @ mysql_async::Error::Server(_))) => {
                     return Err(EngineError::mysql("connect as the administrator")(error));

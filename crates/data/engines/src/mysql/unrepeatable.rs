@@ -1,8 +1,11 @@
-//! Statements in MariaDB's log that give another result wherever they are applied.
+//! Statements in the log that give another result wherever they are applied.
 //!
-//! `ALTER TABLE` is logged as text. If it adds a column with `DEFAULT uuid()`, each server draws its own values. MySQL refuses such a
-//! statement (error 1674), and MariaDB offers no way to. So they are looked for: an archive's chain ends before one, and a follower
-//! that has applied one is copied afresh.
+//! `ALTER TABLE` is logged as text, so each server fills a new column by itself:
+//! - With `DEFAULT uuid()` each draws its own values. MySQL refuses such a statement (error 1674), and MariaDB offers no way to.
+//! - With `AUTO_INCREMENT` each numbers the rows in the order in which it has stored them. In a table without a key that order
+//!   differs between servers.
+//!
+//! So they are looked for: an archive's chain ends before one, and a follower that has applied one is copied afresh.
 
 use std::fs;
 use std::io;
@@ -17,7 +20,7 @@ use crate::process::blocking;
 
 /// For users: why a copy or a chain of log ends.
 pub const UNREPEATABLE: &str =
-    "an ALTER TABLE added a column whose default has other values each time it runs";
+    "an ALTER TABLE added a column that each server fills with its own values";
 /// In a follower's data folder, once it has applied such a statement. It goes with the data.
 pub(super) const DIFFERS: &str = "quorate-differs";
 /// The functions whose values the log does not carry. It has the time, and the seed of `RAND`.
@@ -55,7 +58,7 @@ impl LookedThrough {
     }
 
     /// Goes on to the end of the log. True when such a statement was found on the way. Blocks.
-    fn go_on(&mut self, data: &Path) -> io::Result<bool> {
+    fn go_on(&mut self, data: &Path, flavour: Flavour) -> io::Result<bool> {
         let files = log_files(data)?;
         let from = files.iter().position(|file| *file == self.file);
         let mut is_found = false;
@@ -64,7 +67,7 @@ impl LookedThrough {
             let mut log = LogReader::open(&data.join(&file))?;
             log.go_to(start)?;
             log.each_statement(u64::MAX, 0, |statement| {
-                is_found |= is_unrepeatable(statement.text)
+                is_found |= is_unrepeatable(flavour, statement.text)
             })?;
             (self.file, self.position) = (file, log.position());
         }
@@ -100,14 +103,12 @@ async fn look_through(
     server: &RunningMysql,
     conclude: impl FnOnce(bool) -> io::Result<bool> + Send + 'static,
 ) -> Result<bool, EngineError> {
-    if server.flavour() == Flavour::Mysql {
-        return Ok(false);
-    }
+    let flavour = server.flavour();
     let (data, mut held) = (server.paths().data(), server.looked_through().lock().await);
     let before = held.clone();
     let looked = blocking(move || {
         let mut at = before.map_or_else(|| LookedThrough::nothing(&data), Ok)?;
-        let answer = conclude(at.go_on(&data)?)?;
+        let answer = conclude(at.go_on(&data, flavour)?)?;
         Ok((at, answer))
     });
     let (at, answer) = looked
@@ -117,7 +118,7 @@ async fn look_through(
     Ok(answer)
 }
 
-pub(super) fn is_unrepeatable(statement: &[u8]) -> bool {
+pub(super) fn is_unrepeatable(flavour: Flavour, statement: &[u8]) -> bool {
     let mut words = Words::of(statement).peekable();
     if words.next_if_eq("set").is_some() {
         words.find(|word| word == "for");
@@ -127,6 +128,7 @@ pub(super) fn is_unrepeatable(statement: &[u8]) -> bool {
         return false;
     }
     let (mut depth, mut adds, mut in_default) = (0_u32, false, false);
+    let mut previous = String::new();
     while let Some(word) = words.next() {
         let next = words.peek().map_or("", String::as_str);
         let is_called = next == "(" || word.starts_with("current_");
@@ -135,15 +137,25 @@ pub(super) fn is_unrepeatable(statement: &[u8]) -> bool {
             ")" => depth = depth.saturating_sub(1),
             "," if depth == 0 => (adds, in_default) = (false, false),
             "add" => adds = true,
-            "default" => in_default = adds,
+            "auto_increment" if adds && next != "=" => return true,
+            "serial" if adds && next != "(" && is_column_name(&previous) => return true,
+            "default" => in_default = adds && flavour == Flavour::Mariadb,
             "next" | "previous" if in_default && next == "value" => return true,
             // With `sql_mode = ORACLE` it is `sequence.nextval`.
             "nextval" if in_default => return true,
             name if in_default && is_called && FUNCTIONS.contains(&name) => return true,
             _ => {}
         }
+        previous = word;
     }
     false
+}
+
+/// Whether a word in an `ADD` can be the name of the new column, so that a type follows.
+fn is_column_name(word: &str) -> bool {
+    const BEFORE_NAMES: [&str; 5] = ["add", "after", "column", "constraint", "exists"];
+    word.starts_with(|first: char| first == '`' || first == '_' || first.is_alphanumeric())
+        && !BEFORE_NAMES.contains(&word)
 }
 
 #[cfg(test)]
@@ -159,7 +171,19 @@ mod tests {
             "/*!40000 ALTER TABLE t ADD c text COMMENT 'it\\'s' DEFAULT concat('a', sys_guid()) */",
             "ALTER TABLE t -- who\n ADD author text DEFAULT current_user",
         ] {
-            assert!(is_unrepeatable(sql.as_bytes()), "{sql}");
+            assert!(is_unrepeatable(Flavour::Mariadb, sql.as_bytes()), "{sql}");
+            assert!(!is_unrepeatable(Flavour::Mysql, sql.as_bytes()), "{sql}");
+        }
+    }
+
+    #[test]
+    fn a_column_that_numbers_the_rows_is_found() {
+        for sql in [
+            "ALTER TABLE visit ADD id bigint unsigned NOT NULL AUTO_INCREMENT PRIMARY KEY FIRST",
+            "alter table visit add column `id` SERIAL",
+            "ALTER TABLE visit ADD (n int, id int serial default value)",
+        ] {
+            assert!(is_unrepeatable(Flavour::Mysql, sql.as_bytes()), "{sql}");
         }
     }
 
@@ -174,8 +198,10 @@ mod tests {
             "ALTER TABLE t ADD c text DEFAULT 'uuid()' /* uuid() */",
             "ALTER TABLE t ADD at datetime DEFAULT now(), ADD r double DEFAULT rand()",
             "ALTER TABLE t ADD c text DEFAULT 'cut short",
+            "ALTER TABLE t ADD PRIMARY KEY (id), MODIFY id int AUTO_INCREMENT, AUTO_INCREMENT = 7",
+            "ALTER TABLE t ADD serial text, ADD n int AFTER serial, ADD KEY serial (n, serial)",
         ] {
-            assert!(!is_unrepeatable(sql.as_bytes()), "{sql}");
+            assert!(!is_unrepeatable(Flavour::Mariadb, sql.as_bytes()), "{sql}");
         }
     }
 }

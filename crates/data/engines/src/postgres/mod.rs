@@ -58,7 +58,6 @@ pub use probe::{
 pub use roles::{Bootstrap, bootstrap, create_database, set_master_password};
 pub use running::{RunningPostgres, StopMode};
 pub use server::{PostgresHost, PostgresServer};
-pub use stream::BackupPipe;
 pub use timelines::WalPlace;
 pub use token_users::keep_password_users;
 pub use tools::{PostgresTools, RewindOutcome};

@@ -2,14 +2,9 @@
 //!
 //! `pg_basebackup` then sends the log that the copy needs at the end. A slot keeps that log meanwhile.
 
-use std::fs::{self, File};
-use std::io;
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::PathBuf;
 use std::sync::Arc;
+use std::{fs, io};
 
-use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::sys::stat::Mode;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_postgres::config::SslMode;
@@ -17,51 +12,9 @@ use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::conninfo::Upstream;
-use super::paths::MemberPaths;
 use super::{ADMIN_DATABASE, REPLICATION_ROLE};
-use crate::account::EngineAccount;
 use crate::error::EngineError;
 use crate::folder::TlsFiles;
-
-/// The most that Linux gives a pipe by default.
-const PIPE_BYTES: i32 = 1 << 20;
-
-/// The end of a pipe that a tool writes a copy into.
-#[derive(Debug)]
-pub struct BackupPipe {
-    pub(super) path: PathBuf,
-    /// Keeps the reader from seeing an end before the tool has opened the pipe, and gives it one if the tool never does.
-    _open: File,
-}
-
-impl BackupPipe {
-    /// Makes a pipe in a member's folder. Answers it with its end for reading, which gives a tar.
-    ///
-    /// # Errors
-    /// [`EngineError::Io`].
-    pub fn open(
-        paths: &MemberPaths,
-        account: &EngineAccount,
-    ) -> Result<(BackupPipe, File), EngineError> {
-        let path = paths.root().join("backup.pipe");
-        let made = || -> io::Result<(File, File)> {
-            nix::unistd::mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR)?;
-            account.chown(&path)?;
-            let mut options = File::options();
-            // The folder belongs to the engines' account.
-            options.read(true).custom_flags(OFlag::O_NOFOLLOW.bits());
-            Ok((
-                options.clone().write(true).open(&path)?,
-                options.open(&path)?,
-            ))
-        };
-        let (open, stream) = made().map_err(EngineError::io("make a pipe for the copy"))?;
-        if let Err(error) = fcntl(&stream, FcntlArg::F_SETPIPE_SZ(PIPE_BYTES)) {
-            tracing::debug!(%error, "a copy goes through a small pipe");
-        }
-        Ok((BackupPipe { path, _open: open }, stream))
-    }
-}
 
 /// Has a server keep its log from its last checkpoint on, until the session is dropped.
 pub(super) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError> {

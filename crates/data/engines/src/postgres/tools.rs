@@ -18,12 +18,13 @@ use super::modules::Modules;
 use super::paths::{DataState, MemberPaths};
 use super::preload::preloaded;
 use super::server::PostgresHost;
-use super::stream::{BackupPipe, hold_log};
+use super::stream::hold_log;
 use crate::durable;
 use crate::error::EngineError;
 use crate::guard::{GuardExit, GuardedCommand};
 use crate::image;
 use crate::logtail::{LogTail, NO_SPACE};
+use crate::pipe::BackupPipe;
 use crate::strays;
 
 /// Locales for the data, the wished-for first. The first one is ours (`locales`); the others sort by byte. So members on
@@ -193,11 +194,7 @@ impl PostgresTools {
     ) -> Result<(), EngineError> {
         const TOOL: &str = "pg_basebackup";
         let _slot = hold_log(upstream).await?;
-        // The shell sends the tool's output to its first word.
-        let mut before: Vec<OsString> = ["/bin/sh", "-c", "exec \"$@\" >\"$0\""]
-            .map(OsString::from)
-            .into();
-        before.push(pipe.path.clone().into());
+        let before = pipe.redirection();
         let to_pipe = ["--format=tar", "--pgdata=-", "--wal-method=fetch"];
         let mut args: Vec<OsString> = to_pipe.iter().chain(&COPY).map(OsString::from).collect();
         args.extend(["--dbname".into(), upstream.conninfo().into()]);

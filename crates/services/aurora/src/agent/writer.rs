@@ -124,7 +124,7 @@ impl Member {
             return Ok(());
         }
         let message = format!(
-            "Readers restart, because {UNREPEATABLE}. Replica clusters have other values in that column: create them again"
+            "Readers restart, because {UNREPEATABLE}. Replica clusters may have other values in that column: create them again"
         );
         let told = Some((message.as_str(), EventCategory::Notification));
         look.change_and_tell(&self.host, told, |cluster, at| {

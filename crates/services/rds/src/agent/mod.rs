@@ -9,6 +9,7 @@ mod archiver;
 mod cancel;
 mod driver;
 mod facts;
+mod fetching;
 mod follower;
 mod fresh;
 mod host;

@@ -2,7 +2,7 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, Txn, retry};
-use quorate_engines::mysql::apply_received;
+use quorate_engines::mysql::{MysqlPaths, apply_received, number_log_apart};
 use quorate_engines::postgres::{MemberMarker, MemberRole, StopMode};
 
 use crate::agent::driver::StepError;
@@ -102,10 +102,12 @@ impl Member {
         replaces: bool,
     ) -> Result<(), StepError> {
         self.prepare_folder()?;
-        self.fetch(seed).await?;
+        let place = self.fetch(look, seed).await?;
         let role = if look.instance().source.is_some() {
             MemberRole::Replica
         } else {
+            let paths = MysqlPaths::new(place.root(), &self.host.account)?;
+            number_log_apart(&paths, from.lineage.epoch)?;
             MemberRole::Standby
         };
         if !replaces {

@@ -1,23 +1,21 @@
-//! Snapshots of an instance: the agent of its primary copies the data, and brings it to the archive; the first start of an
-//! instance that begins with one fetches it.
+//! Snapshots of an instance: the agent of its primary copies the data, and brings it to the archive.
 //!
 //! Engines are copied while they work. A MySQL or MariaDB is paused where that is brief, or where it has no other way.
 
-use std::fs;
 use std::net::SocketAddr;
 
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_backup::{LogChain, PieceError, open_chain};
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, NodeRecord, Stored, Txn, View, retry};
+use quorate_control::{CatalogError, NodeRecord, Stored, Txn, retry};
 use quorate_engines::mysql::{CopyPlace, Pausing};
 use quorate_engines::postgres::{
-    BackupPipe, MemberPaths, PostgresTools, ReplicationPeer, RunningPostgres, Upstream,
-    WalPosition, replication_peers,
+    MemberPaths, PostgresTools, ReplicationPeer, RunningPostgres, Upstream, WalPosition,
+    replication_peers,
 };
-use quorate_engines::{EngineError, image};
+use quorate_engines::{BackupPipe, EngineError};
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;
@@ -25,14 +23,12 @@ use crate::agent::member::Member;
 use crate::agent::mysql::admin_password;
 use crate::agent::server::Server;
 use crate::agent::settings::{application_name, prepare_folder};
-use crate::agent::taking::{Attempt, Format, PACKED, PostgresSource, Source, Taken};
+use crate::agent::taking::{Attempt, Format, PostgresSource, Source, Taken};
 use crate::api::resource_id;
 use crate::clusters::model::SnapshotStatus;
 use crate::events::instance_snapshot_event;
-use crate::model::{
-    EventCategory, Host, InstanceBackup, LogPlace, Restore, Snapshot, SnapshotObject,
-};
-use crate::packs::{self, PacksError};
+use crate::model::{EventCategory, Host, InstanceBackup, LogPlace, Snapshot, SnapshotObject};
+use crate::packs::PacksError;
 
 /// How often a snapshot is tried before it has failed.
 const FAILURES_MAX: u32 = 3;
@@ -120,11 +116,10 @@ impl Member {
         snapshot: &Snapshot,
     ) -> Result<JoinHandle<Result<Taken, SnapshotError>>, SnapshotError> {
         let archive = self.archive()?;
-        let view = self.host.catalog.view();
-        let in_packs = all_read_packs(view).map_err(SnapshotError::Catalog)?;
-        let is_last_attempt = snapshot.failures + 1 >= FAILURES_MAX;
-        // The last attempt needs room for a copy, and no slot that has a limit.
-        let streams = in_packs && !is_last_attempt && self.server().is_some();
+        let in_packs = self.all_nodes(|host| host.reads_packs)?;
+        let server = self.engine.as_ref().map(|engine| engine.server.clone());
+        let server = server.ok_or_else(not_running)?;
+        let streams = in_packs && self.streams(look, &server, snapshot)?;
         let image = match streams {
             true => self.paths.prepare_passage(&self.host.account)?,
             false => self.paths.prepare_image(&self.host.account)?,
@@ -135,8 +130,7 @@ impl Member {
         let backup = backup.map(|backup| backup.record).unwrap_or_default();
         let backup = backup.since_upgrade(look.instance().topology.upgraded);
         let log_from = open_chain(&backup.chains).map(LogChain::end);
-        let server = self.engine.as_ref().map(|engine| engine.server.clone());
-        let source = match server.ok_or_else(not_running)? {
+        let source = match server {
             Server::Postgres(server) => {
                 let standby = match snapshot.failures {
                     0 => copied_standby(look, &server, backup.end.as_ref()).await?,
@@ -155,9 +149,9 @@ impl Member {
                     application_name: String::from("quorate_snapshot"),
                     ..self.no_upstream()
                 };
-                let host = self.postgres(look).map_err(unprepared)?;
+                let host = self.postgres(look).map_err(not_set_up)?;
                 let tools = PostgresTools::new(host, image.clone());
-                let pipe = streams.then(|| BackupPipe::open(&image, &self.host.account));
+                let pipe = streams.then(|| BackupPipe::open(image.root(), &self.host.account));
                 Source::Postgres(Box::new(PostgresSource {
                     tools,
                     upstream,
@@ -166,15 +160,16 @@ impl Member {
                 }))
             }
             Server::Mysql(running) => {
-                let pausing = if is_last_attempt {
-                    Pausing::Always
-                } else {
-                    Pausing::IfNeeded
-                };
                 let place = self
                     .copy_place(look, &image, snapshot)
-                    .map_err(unprepared)?;
-                Source::Mysql(Box::new((running, place, pausing)))
+                    .map_err(not_set_up)?;
+                if streams {
+                    Source::MysqlStream(Box::new((running, place)))
+                } else if is_last_attempt(snapshot) {
+                    Source::Mysql(Box::new((running, place, Pausing::Always)))
+                } else {
+                    Source::Mysql(Box::new((running, place, Pausing::IfNeeded)))
+                }
             }
         };
         // What a trial could not restore may be damaged.
@@ -197,6 +192,36 @@ impl Member {
             done.notify_one();
             taken
         }))
+    }
+
+    /// Whether this attempt goes without a copy on the node's disk. A slow archive can make a stream fail, as the engine keeps
+    /// only so much log for it.
+    fn streams(
+        &self,
+        look: &Look,
+        server: &Server,
+        snapshot: &Snapshot,
+    ) -> Result<bool, SnapshotError> {
+        let Server::Mysql(running) = server else {
+            return Ok(!is_last_attempt(snapshot));
+        };
+        let host = self.host.mysql(&look.instance().settings.engine_version);
+        Ok(snapshot.failures == 0
+            && self.all_nodes(|host| host.prepares_snapshots)?
+            && running.streams_copy(&host.map_err(not_set_up)?)?)
+    }
+
+    /// Whether every node of the region has reported that it reads a format. An older one would remove packs that are shared.
+    fn all_nodes(&self, reads: impl Fn(&Host) -> bool) -> Result<bool, SnapshotError> {
+        let view = self.host.catalog.view();
+        let hosts = view.list::<Host>().map_err(SnapshotError::Catalog)?;
+        let nodes = view.list::<NodeRecord>().map_err(SnapshotError::Catalog)?;
+        let has_reported = |node: &Stored<NodeRecord>| {
+            hosts
+                .iter()
+                .any(|host| host.id == node.id && reads(&host.record))
+        };
+        Ok(nodes.iter().all(has_reported))
     }
 
     /// The instance's newest snapshot whose packs the next one may share. None is removed while that one is `creating`.
@@ -282,45 +307,6 @@ impl Member {
         });
         Ok(written.await?)
     }
-
-    /// Lays down the data that a new instance begins with.
-    pub(crate) async fn lay_down(&self, look: &Look, restore: &Restore) -> Result<(), StepError> {
-        let place = self.fetch(restore).await?;
-        if let Some(log) = &restore.log {
-            self.replay(look, &place, log, None).await?;
-        }
-        Ok(self.paths.take_image()?)
-    }
-
-    /// Fetches a snapshot's data. It lies beside what the member has until it is taken.
-    pub(super) async fn fetch(&self, restore: &Restore) -> Result<MemberPaths, StepError> {
-        let fetched = async {
-            let archive = self.archive()?;
-            let name: ObjectName = restore.object.name.parse()?;
-            let place = self.paths.prepare_image(&self.host.account)?;
-            let (data, account) = (place.data(), self.host.account.clone());
-            if restore.object.is_manifest() {
-                account.make_private_dir(&data)?;
-                packs::unpack(&archive, &restore.object, &data).await?;
-                spawn_blocking(move || image::hand_over(&data, &account)).await??;
-                return Ok(place);
-            }
-            let file = place.root().join(PACKED);
-            archive.fetch_file(&name, &file, None).await?;
-            let packed = file.clone();
-            spawn_blocking(move || image::unpack(&packed, &data, &account)).await??;
-            fs::remove_file(&file).map_err(EngineError::io("remove the unpacked files"))?;
-            Ok::<MemberPaths, SnapshotError>(place)
-        };
-        let failed = |e| match e {
-            SnapshotError::Engine(e) => StepError::Engine(e),
-            other => StepError::Configuration(format!(
-                "snapshot {} was not restored: {other}",
-                restore.snapshot
-            )),
-        };
-        fetched.await.map_err(failed)
-    }
 }
 
 /// The standby to copy instead of the primary, which has enough to do: one that has applied all of the log that is archived,
@@ -346,18 +332,11 @@ async fn copied_standby(
     Ok(peers.iter().any(has_applied).then_some(address))
 }
 
-/// Whether every node of the region has reported that it reads snapshots in packs. An older one would remove packs that are shared.
-fn all_read_packs(view: &View) -> Result<bool, CatalogError> {
-    let hosts = view.list::<Host>()?;
-    let reads = |node: &Stored<NodeRecord>| {
-        hosts
-            .iter()
-            .any(|host| host.id == node.id && host.record.reads_packs)
-    };
-    Ok(view.list::<NodeRecord>()?.iter().all(reads))
+fn is_last_attempt(snapshot: &Snapshot) -> bool {
+    snapshot.failures + 1 >= FAILURES_MAX
 }
 
-fn unprepared(error: StepError) -> EngineError {
+fn not_set_up(error: StepError) -> EngineError {
     EngineError::io("prepare the copy")(std::io::Error::other(error))
 }
 

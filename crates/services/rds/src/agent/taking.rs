@@ -11,8 +11,8 @@ use quorate_archive::Archive;
 use quorate_backup::ReadAhead;
 use quorate_base::UnixMillis;
 use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql, Wait};
-use quorate_engines::postgres::{BackupPipe, MemberPaths, PostgresTools, Upstream};
-use quorate_engines::{EngineError, image, wear_down};
+use quorate_engines::postgres::{MemberPaths, PostgresTools, Upstream};
+use quorate_engines::{BackupPipe, EngineError, image, wear_down};
 
 use crate::agent::snapshot::SnapshotError;
 use crate::model::{LogOffset, SnapshotObject};
@@ -25,6 +25,8 @@ pub(super) const PACKED: &str = "data.tar.gz";
 pub(super) enum Source {
     Postgres(Box<PostgresSource>),
     Mysql(Box<(Arc<RunningMysql>, CopyPlace, Pausing)>),
+    /// A MariaDB whose tablespaces go straight into packs.
+    MysqlStream(Box<(Arc<RunningMysql>, CopyPlace)>),
 }
 
 pub(super) struct PostgresSource {
@@ -40,7 +42,7 @@ pub(super) struct PostgresSource {
 pub(super) enum Format {
     /// Format 1, as long as a node of the region reads no other.
     OneObject,
-    /// Format 2, with the snapshot whose packs it may share.
+    /// Format 2 or 3, with the snapshot whose packs it may share.
     Packs { earlier: Option<SnapshotObject> },
 }
 
@@ -63,21 +65,37 @@ pub(super) struct Taken {
 
 impl Attempt {
     pub(super) async fn take(self, source: Source) -> Result<Taken, SnapshotError> {
-        match source {
-            Source::Postgres(source) => Ok(Taken {
-                object: self.take_postgres(*source).await?,
-                wait: None,
-            }),
+        let (object, wait) = match source {
+            Source::Postgres(source) => {
+                let object = self.take_postgres(*source).await?;
+                return Ok(Taken { object, wait: None });
+            }
             Source::Mysql(source) => {
                 let (server, to, pausing) = *source;
                 let wait = server.copy(to, pausing).await?;
-                let object = self.store_folder().await?;
-                let data = self.place.data();
-                let worn = spawn_blocking(move || wear_down(&data)).await?;
-                worn.map_err(EngineError::io("free the room of the copy"))?;
-                Ok(Taken { object, wait })
+                (self.store_folder().await?, wait)
             }
-        }
+            Source::MysqlStream(source) => (self.store_stream(&source.0, source.1).await?, None),
+        };
+        let data = self.place.data();
+        let worn = spawn_blocking(move || wear_down(&data)).await?;
+        worn.map_err(EngineError::io("free the room of the copy"))?;
+        Ok(Taken { object, wait })
+    }
+
+    async fn store_stream(
+        &self,
+        server: &RunningMysql,
+        to: CopyPlace,
+    ) -> Result<SnapshotObject, SnapshotError> {
+        let (copying, stream) = server.stream_copy(to)?;
+        let copied = async { Ok(copying.await.map(|()| UnixMillis::now())?) };
+        let fill = move |packer: &mut Packing| {
+            packer.mark_unprepared();
+            let rest = stream.read(|path, content| packer.add_file(path, content))?;
+            packer.add_tree(&rest)
+        };
+        self.store_packs(copied, fill).await
     }
 
     async fn take_postgres(&self, source: PostgresSource) -> Result<SnapshotObject, SnapshotError> {

@@ -105,7 +105,7 @@ async fn try_restore(
             let fetched = summing::fetch(archive, &taken.object).await;
             sums = fetched.map_err(|e| StepError::Host(e.to_string()))?;
         }
-        let place = member.fetch(restore).await?;
+        let place = member.fetch(&look, restore).await?;
         if let Some(log) = &restore.log {
             let to = taken.map(|_| &mut sums);
             member.replay(&look, &place, log, to).await?;

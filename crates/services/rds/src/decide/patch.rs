@@ -48,6 +48,7 @@ mod tests {
             engines: versions.iter().map(engine).collect(),
             volumes_refused: None,
             reads_packs: true,
+            prepares_snapshots: true,
             missing_libraries: Default::default(),
             without_tokens: Default::default(),
             without_aurora_tables: Default::default(),

@@ -68,7 +68,7 @@ impl SnapshotObject {
     /// What the name of a manifest ends with. The name tells the format, as an older gateway drops fields when it copies a record.
     pub const MANIFEST_ENDING: &'static str = ".manifest";
 
-    /// Whether it is the manifest of packs (format 2), and not the data itself (format 1).
+    /// Whether it is the manifest of packs (formats 2 and 3), and not the data itself (format 1).
     #[must_use]
     pub fn is_manifest(&self) -> bool {
         self.name.ends_with(Self::MANIFEST_ENDING)

@@ -163,6 +163,7 @@ impl World {
                     .collect(),
                 volumes_refused: None,
                 reads_packs: true,
+                prepares_snapshots: true,
                 missing_libraries: std::collections::BTreeMap::new(),
                 without_tokens: std::collections::BTreeMap::new(),
                 without_aurora_tables: std::collections::BTreeMap::new(),

@@ -1,0 +1,60 @@
+//! A pipe that a tool writes a copy of a server into, so that the copy does not lie on this node's disk.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::stat::Mode;
+
+use crate::account::EngineAccount;
+use crate::error::EngineError;
+
+/// The most that Linux gives a pipe by default.
+const PIPE_BYTES: i32 = 1 << 20;
+
+/// The end of the pipe for writing.
+#[derive(Debug)]
+pub struct BackupPipe {
+    path: PathBuf,
+    /// Keeps the reader from seeing an end before the tool has opened the pipe, and gives it one if the tool never does.
+    _open: File,
+}
+
+impl BackupPipe {
+    /// Makes a pipe in a member's folder. Answers it with its end for reading.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn open(folder: &Path, account: &EngineAccount) -> Result<(BackupPipe, File), EngineError> {
+        let path = folder.join("backup.pipe");
+        let made = || -> io::Result<(File, File)> {
+            nix::unistd::mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR)?;
+            account.chown(&path)?;
+            let mut options = File::options();
+            // The folder belongs to the engines' account.
+            options.read(true).custom_flags(OFlag::O_NOFOLLOW.bits());
+            Ok((
+                options.clone().write(true).open(&path)?,
+                options.open(&path)?,
+            ))
+        };
+        let (open, stream) = made().map_err(EngineError::io("make a pipe for the copy"))?;
+        if let Err(error) = fcntl(&stream, FcntlArg::F_SETPIPE_SZ(PIPE_BYTES)) {
+            tracing::debug!(%error, "a copy goes through a small pipe");
+        }
+        Ok((BackupPipe { path, _open: open }, stream))
+    }
+
+    /// The words before a command that send its output here.
+    pub(crate) fn redirection(&self) -> Vec<OsString> {
+        // The shell sends the output to its first word.
+        let shell = ["/bin/sh", "-c", "exec \"$@\" >\"$0\""].map(OsString::from);
+        shell
+            .into_iter()
+            .chain([self.path.clone().into()])
+            .collect()
+    }
+}

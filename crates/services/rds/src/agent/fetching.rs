@@ -1,0 +1,81 @@
+//! A snapshot's way from the archive into a folder that a server can start on.
+
+use std::fs;
+
+use tokio::task::spawn_blocking;
+
+use quorate_archive::ObjectName;
+use quorate_engines::postgres::MemberPaths;
+use quorate_engines::{EngineError, image};
+
+use crate::agent::driver::StepError;
+use crate::agent::look::Look;
+use crate::agent::member::Member;
+use crate::agent::settings::prepare_folder;
+use crate::agent::snapshot::SnapshotError;
+use crate::agent::taking::PACKED;
+use crate::model::{Restore, SnapshotObject};
+use crate::packs;
+
+impl Member {
+    /// Lays down the data that a new instance begins with.
+    pub(crate) async fn lay_down(&self, look: &Look, restore: &Restore) -> Result<(), StepError> {
+        let place = self.fetch(look, restore).await?;
+        if let Some(log) = &restore.log {
+            self.replay(look, &place, log, None).await?;
+        }
+        Ok(self.paths.take_image()?)
+    }
+
+    /// Fetches a snapshot's data. It lies beside what the member has until it is taken.
+    pub(super) async fn fetch(
+        &self,
+        look: &Look,
+        restore: &Restore,
+    ) -> Result<MemberPaths, StepError> {
+        let failed = |e| match e {
+            SnapshotError::Engine(e) => StepError::Engine(e),
+            other => StepError::Configuration(format!(
+                "snapshot {} was not restored: {other}",
+                restore.snapshot
+            )),
+        };
+        let place = self.paths.prepare_image(&self.host.account)?;
+        let is_unprepared = self.unpack(&restore.object, &place).await.map_err(failed)?;
+        if is_unprepared {
+            prepare_folder(&self.host, &place)?;
+            let (server, _) = self.aside_mysql(look, &place)?;
+            server.prepare_copy().await?;
+            self.hand_over(&place).await.map_err(failed)?;
+        }
+        Ok(place)
+    }
+
+    /// True if the engine's tool has yet to prepare the data.
+    async fn unpack(
+        &self,
+        object: &SnapshotObject,
+        place: &MemberPaths,
+    ) -> Result<bool, SnapshotError> {
+        let archive = self.archive()?;
+        let (data, account) = (place.data(), self.host.account.clone());
+        if object.is_manifest() {
+            account.make_private_dir(&data)?;
+            let is_unprepared = packs::unpack(&archive, object, &data).await?;
+            self.hand_over(place).await?;
+            return Ok(is_unprepared);
+        }
+        let (name, file): (ObjectName, _) = (object.name.parse()?, place.root().join(PACKED));
+        archive.fetch_file(&name, &file, None).await?;
+        let packed = file.clone();
+        spawn_blocking(move || image::unpack(&packed, &data, &account)).await??;
+        fs::remove_file(&file).map_err(EngineError::io("remove the unpacked files"))?;
+        Ok(false)
+    }
+
+    /// Gives the data to the engines' account, and syncs it.
+    async fn hand_over(&self, place: &MemberPaths) -> Result<(), SnapshotError> {
+        let (data, account) = (place.data(), self.host.account.clone());
+        Ok(spawn_blocking(move || image::hand_over(&data, &account)).await??)
+    }
+}
