@@ -10,6 +10,7 @@ from harness.aws import error_of
 from harness.database import Database
 from harness.faults import wait_in_sync, wait_primary
 from harness.ledger import Ledger
+from harness.mysql import MysqlDatabase
 from harness.poll import until
 
 SOURCE = "source"
@@ -65,6 +66,25 @@ def test_a_replicas_lag_is_shown(region, copy):
         return {"quorate_member_lag_bytes", "quorate_member_lag_milliseconds"} <= {line.split("{")[0] for line in lines}
 
     until(measured, 20, "the lag among the metrics")
+
+
+@pytest.mark.parametrize("engine", ["postgres", "mariadb"])
+def test_planned_failovers_under_load_leave_no_replica_ahead(region, rds, engine):
+    kind, name = Database if engine == "postgres" else MysqlDatabase, f"busy-{engine}"
+    busy = kind(region, rds.create(name, Engine=engine, MultiAZ=True))
+    replica = kind(region, rds.replica(f"{name}-copy", name))
+    with Ledger(busy) as ledger:
+        for _ in range(4):
+            _, standby = wait_in_sync(region, name)
+            rds.wait_available(name)
+            rds.api.reboot_db_instance(DBInstanceIdentifier=name, ForceFailover=True)
+            wait_primary(region, name, standby)
+            ledger.wait_for_more(20)
+            # Sooner than a fresh copy is begun.
+            newer = f"select count(*) >= {count(busy, 'ledger')} from ledger"
+            replica.wait(newer, True, within=10)
+    for gone in (f"{name}-copy", name):
+        rds.delete(gone)
 
 
 def test_a_replica_follows_the_new_primary_by_itself(region, rds, source, copy):

@@ -12,6 +12,7 @@ mod facts;
 mod fetching;
 mod follower;
 mod fresh;
+mod hand_over;
 mod host;
 mod laid_log;
 mod leader;

@@ -107,7 +107,10 @@ impl Member {
             Err(error) if is_refusal(&error) && self.starts.searched != digest => {
                 let found = self.launch_without(look, start, error).await;
                 // A search that was cut short, or that had nothing to find, is made again at the next refusal.
-                if found.as_ref().map_or_else(is_refusal, |_| !self.starts.withheld.is_empty()) {
+                if found
+                    .as_ref()
+                    .map_or_else(is_refusal, |_| !self.starts.withheld.is_empty())
+                {
                     self.starts.searched = digest;
                 }
                 found?

@@ -13,6 +13,7 @@ use quorate_engines::postgres::{
 };
 
 use crate::agent::driver::StepError;
+use crate::agent::hand_over::{receive_rest, send_rest};
 use crate::agent::logical_slots::restore_logical_slots;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
@@ -133,6 +134,9 @@ impl Member {
     }
 
     async fn stop_engine(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
+        if let Some(engine) = self.engine.as_ref().filter(|engine| engine.leads) {
+            send_rest(look.instance(), &engine.server).await?;
+        }
         // A leader that was replaced has nothing left to say; one that is stopped on request says it all.
         let mode = if facts.desired == Desired::Running {
             StopMode::Immediate
@@ -367,6 +371,9 @@ impl Member {
             return Ok(());
         }
         let server = self.engine.as_ref().map(|engine| engine.server.clone());
+        if let Some(server) = &server {
+            receive_rest(fresh.instance(), server).await;
+        }
         if let Some(Server::Mysql(server)) = server {
             return self.promote_mysql(&fresh, facts, &server).await;
         }

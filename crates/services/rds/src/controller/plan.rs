@@ -153,6 +153,9 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
                 Some(Order::RebootWithFailover | Order::HandOver)
             ) {
                 record.order = None;
+                if let Some(failover) = &mut record.topology.failover {
+                    failover.is_planned = true;
+                }
             }
             if let Some(form) = &mut record.cluster {
                 form.next_writer = None;

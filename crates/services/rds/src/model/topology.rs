@@ -101,6 +101,9 @@ pub struct Failover {
     pub reason: String,
     /// When it was decided.
     pub started_at: UnixMillis,
+    /// Whether it was ordered, so that the node that led before probably still runs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_planned: bool,
 }
 
 impl Topology {

@@ -46,6 +46,7 @@ impl Topology {
             from,
             reason: reason.to_owned(),
             started_at: now,
+            is_planned: false,
         });
         if let Some(member) = from.and_then(|from| self.members.get_mut(&from)) {
             member.state = MemberState::Building;
