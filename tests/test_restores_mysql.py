@@ -178,7 +178,8 @@ def test_a_snapshot_is_whole_while_tables_come_and_go(region, rds, source, other
         finally:
             is_over.set()
         migrating.result()
-    newest = max(files_below(region.data / "archive/rds/snapshot", ".manifest.data/*"), key=lambda path: path.stat().st_mtime)
+    manifests = files_below(region.data / "archive/rds/snapshot", ".manifest.data/*")
+    newest = max(manifests, key=lambda path: path.stat().st_mtime)
     assert newest.read_bytes().startswith(b"quorate-snapshot %d\n" % stored_format), region.log_tail()
     rds.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="busy", DBSnapshotIdentifier="busy")
     taken = MysqlDatabase(region, rds.wait_available("busy"))

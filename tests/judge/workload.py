@@ -14,7 +14,7 @@ _RESUMED = 0.04
 
 
 def draw_round(engine, seeds, actions, with_known_faults=False, without=(), every=1):
-    """The steps of several seeds on one database: their statements, with one of `actions` among those of `every` so many seeds.
+    """The steps of several seeds on one database: their statements, and one of `actions` in `every` so many seeds.
 
     A round has one snapshot and one recorded moment, as restores cost far more than statements.
     """

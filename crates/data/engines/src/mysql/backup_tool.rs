@@ -9,6 +9,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use super::copy::{CopyPlace, add_log, drop_old_log, remove_files};
+use super::flavour::Flavour;
 use super::install::MysqlInstall;
 use super::mbstream;
 use super::running::RunningMysql;
@@ -24,8 +25,12 @@ const TOOL: &str = "mariadb-backup";
 /// What the names of the tool's own files begin with, before and since version 11.1.
 const TOOLS_FILES: [&str; 3] = ["xtrabackup_", "mariadb_backup_", "backup-my.cnf"];
 
-pub(super) fn has_tool(install: &MysqlInstall) -> bool {
-    install.program(TOOL).is_absolute()
+impl MysqlInstall {
+    /// Whether it is a MariaDB without the tool.
+    #[must_use]
+    pub fn lacks_backup_tool(&self) -> bool {
+        self.flavour == Flavour::Mariadb && !self.program(TOOL).is_absolute()
+    }
 }
 
 /// A copy that the tool is writing.
@@ -120,7 +125,7 @@ impl MysqlServer {
     /// [`EngineError::DataUnusable`] without the tool; [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`].
     pub async fn prepare_copy(&self) -> Result<(), EngineError> {
         let (install, data) = (&self.host().install, self.paths().data());
-        if !has_tool(install) {
+        if install.lacks_backup_tool() {
             let why = format!("this snapshot needs {TOOL}: install it beside the server");
             return Err(EngineError::DataUnusable { data, why });
         }

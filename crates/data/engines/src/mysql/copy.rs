@@ -7,7 +7,6 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::{fmt, fs};
 
-use super::backup_tool::has_tool;
 use super::binlog::{first_for_recovery, log_files};
 use super::config::MysqlConfig;
 use super::flavour::Flavour;
@@ -97,12 +96,12 @@ impl RunningMysql {
         Ok(why.map(Wait::Paused))
     }
 
-    /// Whether [`RunningMysql::stream_copy`] is the way to copy the server. MySQL's plugin only writes into a folder.
+    /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, given its tool. MySQL's plugin only writes into a folder.
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn streams_copy(&self, host: &MysqlHost) -> Result<bool, EngineError> {
-        Ok(self.flavour() == Flavour::Mariadb && has_tool(&host.install) && !self.is_small()?)
+    pub fn streams_copy(&self) -> Result<bool, EngineError> {
+        Ok(self.flavour() == Flavour::Mariadb && !self.is_small()?)
     }
 
     /// Why the server cannot be copied while it works; none when it can.
@@ -111,7 +110,7 @@ impl RunningMysql {
         host: &MysqlHost,
     ) -> Result<Option<&'static str>, EngineError> {
         Ok(match self.flavour() {
-            Flavour::Mariadb if !has_tool(&host.install) => {
+            Flavour::Mariadb if host.install.lacks_backup_tool() => {
                 Some("mariadb-backup is not installed beside the server")
             }
             Flavour::Mysql if !self.has_clone_plugin().await? => {

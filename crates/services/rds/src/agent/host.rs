@@ -141,7 +141,7 @@ impl AgentHost {
             engines: installs.versions(),
             volumes_refused: volumes_refused(),
             reads_packs: true,
-            prepares_snapshots: true,
+            prepares_snapshots: !installs.mysql.iter().any(MysqlInstall::lacks_backup_tool),
             missing_libraries: installs.missing_libraries(),
             without_tokens: installs
                 .postgres_without_tokens()

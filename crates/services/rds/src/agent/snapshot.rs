@@ -119,7 +119,7 @@ impl Member {
         let in_packs = self.all_nodes(|host| host.reads_packs)?;
         let server = self.engine.as_ref().map(|engine| engine.server.clone());
         let server = server.ok_or_else(not_running)?;
-        let streams = in_packs && self.streams(look, &server, snapshot)?;
+        let streams = in_packs && self.streams(&server, snapshot)?;
         let image = match streams {
             true => self.paths.prepare_passage(&self.host.account)?,
             false => self.paths.prepare_image(&self.host.account)?,
@@ -196,19 +196,13 @@ impl Member {
 
     /// Whether this attempt goes without a copy on the node's disk. A slow archive can make a stream fail, as the engine keeps
     /// only so much log for it.
-    fn streams(
-        &self,
-        look: &Look,
-        server: &Server,
-        snapshot: &Snapshot,
-    ) -> Result<bool, SnapshotError> {
+    fn streams(&self, server: &Server, snapshot: &Snapshot) -> Result<bool, SnapshotError> {
         let Server::Mysql(running) = server else {
             return Ok(!is_last_attempt(snapshot));
         };
-        let host = self.host.mysql(&look.instance().settings.engine_version);
         Ok(snapshot.failures == 0
             && self.all_nodes(|host| host.prepares_snapshots)?
-            && running.streams_copy(&host.map_err(not_set_up)?)?)
+            && running.streams_copy()?)
     }
 
     /// Whether every node of the region has reported that it reads a format. An older one would remove packs that are shared.

@@ -25,7 +25,7 @@ pub struct Host {
     /// Whether the node reads snapshots in packs, and knows which packs must stay when one is removed.
     #[serde(default)]
     pub reads_packs: bool,
-    /// Whether the node reads snapshots that are still to be prepared.
+    /// Whether the node reads snapshots that are still to be prepared, and has the tool for that beside each MariaDB.
     #[serde(default)]
     pub prepares_snapshots: bool,
     /// The versions of programs that lack there what Aurora's drivers ask for, with the reason.
