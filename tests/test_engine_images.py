@@ -232,6 +232,24 @@ def test_valkey_7_is_found_and_an_old_redis_is_named(region, tmp_path):
     assert refused.returncode != 0 and "cannot be used without mariadb-install-db" in refused.stderr
 
 
+@pytest.mark.parametrize(
+    ("program", "says", "name"),
+    [("valkey-server", "Valkey server v=8.1.1", "valkey:8.1.1"), ("memcached", "memcached 1.6.38", "memcached:1.6.38")],
+)
+def test_a_cache_that_fails_its_trial_is_added_with_a_warning(region, tmp_path, program, says, name):
+    image = images.Image([layer(**{f"usr__bin__{program}": saying(tmp_path, says)})]).save(tmp_path / "cache.tar")
+    said = region.run("engine", "add", "--archive", image)
+    assert f"added {name}" in said.stdout
+    assert f"warning: {name} failed its trial" in said.stderr and "it cannot start: " in said.stderr
+    region.run("engine", "remove", name)
+
+
+def test_caches_that_work_pass_their_trials(make_region):
+    said = make_region().run("engine", "add", "--root", roots.trixie(), within=200)
+    assert all(f"added {engine}:" in said.stdout for engine in ("redis", "valkey", "memcached"))
+    assert "failed its trial" not in said.stderr
+
+
 def test_a_registry_without_the_image_is_named(region):
     with images.Registry({}) as registry:
         refused = region.run("engine", "add", f"{registry.address}/library/postgres:9", check=False)

@@ -267,7 +267,7 @@ fn of_mysql(install: &MysqlInstall) -> Found {
     )
 }
 
-fn of_redis(install: &RedisInstall) -> Found {
+pub(crate) fn of_redis(install: &RedisInstall) -> Found {
     let engine = match install.flavour {
         RedisFlavour::Redis => "redis",
         RedisFlavour::Valkey => "valkey",

@@ -89,6 +89,11 @@ pub(super) fn free_address() -> Result<SocketAddr, EngineError> {
     bound.map_err(EngineError::io("find a free port"))
 }
 
+/// A password for a server that is thrown away.
+pub(super) fn secret() -> String {
+    hex::encode(rand::random::<[u8; 16]>())
+}
+
 /// Waits until a follower has what its source wrote after the copy.
 pub(super) async fn wait_followed<F>(has_it: impl Fn() -> F) -> Result<(), EngineError>
 where

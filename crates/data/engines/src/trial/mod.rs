@@ -3,6 +3,7 @@
 //! Everything happens in a scratch folder and on loopback. Knows nothing of regions.
 
 mod bench;
+mod caches;
 mod mysql;
 mod postgres;
 

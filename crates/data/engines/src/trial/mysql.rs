@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::bench::{STEP_WAIT, TrialBench, TrialError, during, free_address, wait_followed};
+use super::bench::{
+    STEP_WAIT, TrialBench, TrialError, during, free_address, secret, wait_followed,
+};
 use crate::cgroup::Limits;
 use crate::error::EngineError;
 use crate::mysql::{
@@ -132,8 +134,4 @@ async fn start(
         return Err(error);
     }
     Ok(running)
-}
-
-fn secret() -> String {
-    hex::encode(rand::random::<[u8; 16]>())
 }

@@ -1,4 +1,4 @@
-//! Tries the databases of a root before they are added.
+//! Tries the engines of a root before they are added.
 
 use std::collections::BTreeMap;
 
@@ -6,23 +6,26 @@ use anyhow::anyhow;
 
 use quorate_engines::guard::GuardProgram;
 use quorate_engines::mysql::{MysqlInstall, REPLICATION_USER};
-use quorate_engines::{EngineRoot, PostgresInstall, TlsPem, TrialBench, TrialError};
+use quorate_engines::{
+    EngineRoot, MemcachedInstall, PostgresInstall, RedisInstall, TlsPem, TrialBench, TrialError,
+};
 use quorate_rds::catalogue::{PRELOAD_LIBRARIES, Program};
 use quorate_region::{EngineIssuer, IssuedCertificate};
 
-use crate::engines::HostEngines;
+use crate::engines::{HostEngines, of_redis};
 use crate::layout::Layout;
 
 /// What engines cannot do, one sentence each, by their names as in `postgres:17.4`.
 pub(super) type Limits = BTreeMap<String, Vec<String>>;
 
-/// Starts each database of a root, copies it, and lets the copy follow. The caller holds the lock of the added engines.
+/// Starts each engine of a root, copies it, and lets the copy follow. The caller holds the lock of the added engines.
 pub(super) async fn try_root(
     layout: &Layout,
     engines: &HostEngines,
     root: &EngineRoot,
 ) -> anyhow::Result<Limits> {
     let bench = bench(layout, engines)?;
+    try_caches(&bench, root).await?;
     let mut limits = Limits::new();
     for install in PostgresInstall::open_in(root)? {
         let name = format!("{}:{}", Program::Postgres.name(), install.version());
@@ -55,6 +58,24 @@ pub(super) async fn try_root(
         limits.insert(name, lacks);
     }
     Ok(limits)
+}
+
+/// A cache that fails is added with a warning, so that it does not keep out the databases of its root.
+async fn try_caches(bench: &TrialBench, root: &EngineRoot) -> anyhow::Result<()> {
+    let note = |name: String, tried: Result<(), TrialError>| {
+        if let Err(error) = tried {
+            eprintln!("warning: {name} failed its trial, and caches may fail with it too: {error}");
+        }
+    };
+    for install in RedisInstall::open_in(root)? {
+        let name = format!("{}:{}", of_redis(&install).engine, install.version);
+        note(name, bench.try_redis(&install).await);
+    }
+    for install in MemcachedInstall::open_in(root)? {
+        let name = format!("memcached:{}", install.version);
+        note(name, bench.try_memcached(&install).await);
+    }
+    Ok(())
 }
 
 fn refusal(name: &str, error: &TrialError) -> anyhow::Error {

@@ -1,0 +1,117 @@
+//! The trials of Redis, Valkey and Memcached.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use super::bench::{
+    STEP_WAIT, TrialBench, TrialError, during, free_address, secret, wait_followed,
+};
+use crate::cgroup::Limits;
+use crate::discover_cache::{MemcachedInstall, RedisInstall};
+use crate::error::EngineError;
+use crate::memcached::{MemcachedConfig, MemcachedHost, MemcachedServer};
+use crate::redis::{
+    Accounts, RedisConfig, RedisHost, RedisPaths, RedisServer, RedisTls, RunningRedis,
+};
+
+impl TrialBench {
+    /// Tries a Redis or Valkey.
+    ///
+    /// # Errors
+    /// When it cannot start, save its keys or be followed.
+    pub async fn try_redis(&self, install: &RedisInstall) -> Result<(), TrialError> {
+        let ([first, second], password) = (self.members(), secret());
+        self.run(async {
+            let started = self.start_redis(install, &first, &password, None).await;
+            let (source, address) = started.map_err(during("start"))?;
+            let tried = async {
+                let saved = async {
+                    source.client().ask::<()>(&["SET", "trial", "1"]).await?;
+                    source.client().ask::<()>(&["SAVE"]).await
+                };
+                saved.await.map_err(during("be backed up"))?;
+                let started = self.start_redis(install, &second, &password, Some(address));
+                let (follower, _) = started.await.map_err(during("replicate"))?;
+                let has_it = || async {
+                    let replica = follower.client().info().await?.replica;
+                    // It refuses questions about keys while it loads them.
+                    Ok(replica.is_some_and(|replica| replica.linked)
+                        && follower.client().ask(&["EXISTS", "trial"]).await?)
+                };
+                let followed = wait_followed(has_it).await;
+                follower.process().kill().await;
+                followed.map_err(during("replicate"))
+            };
+            let tried = tried.await;
+            source.process().kill().await;
+            tried
+        })
+        .await
+    }
+
+    /// Tries a Memcached.
+    ///
+    /// # Errors
+    /// When it cannot start.
+    pub async fn try_memcached(&self, install: &MemcachedInstall) -> Result<(), TrialError> {
+        let host = MemcachedHost {
+            install: install.clone(),
+            account: self.account.clone(),
+            guard: self.guard.clone(),
+        };
+        let started = async {
+            let [folder, _] = self.members();
+            let config = MemcachedConfig {
+                listen: free_address()?,
+                memory_mb: 64,
+                connections_max: 64,
+                arguments: Vec::new(),
+            };
+            let running = MemcachedServer::new(host, &folder)?
+                .start(&config, STEP_WAIT)
+                .await?;
+            running.process().kill().await;
+            Ok(())
+        };
+        self.run(async { started.await.map_err(during("start")) })
+            .await
+    }
+
+    async fn start_redis(
+        &self,
+        install: &RedisInstall,
+        folder: &Path,
+        password: &str,
+        primary: Option<SocketAddr>,
+    ) -> Result<(RunningRedis, SocketAddr), EngineError> {
+        let host = RedisHost {
+            install: install.clone(),
+            account: self.account.clone(),
+            guard: self.guard.clone(),
+        };
+        let config = RedisConfig {
+            listen: free_address()?,
+            tls: RedisTls::Off,
+            primary,
+            cluster: None,
+            hides_config: true,
+            inner_password: password.to_owned(),
+            parameters: Vec::new(),
+        };
+        let accounts = Accounts {
+            inner_password: password.to_owned(),
+            users: Vec::new(),
+        };
+        let server = RedisServer::new(
+            host,
+            RedisPaths::new(folder, &self.account)?,
+            Limits::default(),
+        );
+        let running = server.launch(&config, &accounts, None).await?;
+        if let Err(error) = running.wait_ready(STEP_WAIT).await {
+            running.process().kill().await;
+            return Err(error);
+        }
+        Ok((running, config.listen))
+    }
+}
