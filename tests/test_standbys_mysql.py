@@ -230,16 +230,23 @@ def test_a_position_in_the_log_of_the_replaced_primary_is_refused_and_not_misrea
 
 
 def test_a_replaced_primary_follows_with_the_tables_that_it_had_open(region, rds, orders):
+    def stops():
+        return sum("could not apply" in event for event in rds.events(NAME))
+
+    before = stops()
     orders.ask("create table counted (id int primary key, n int) engine = MyISAM checksum 1 delay_key_write 1")
     orders.ask("insert into counted values (1, 0), (2, 0)")
+    # The index on disk then has as many entries as the table has rows, but the old ones.
+    orders.ask("flush tables counted")
+    orders.ask("update counted set id = id + 10")
     fail_over(region, rds, orders)
     _, standby = faults.wait_in_sync(region, NAME, WITHIN_S)
     orders.ask("create table recounted like counted")
-    orders.ask("update counted set n = 7 where id = 2")
+    orders.ask("update counted set n = 7 where id = 12")
     fail_over(region, rds, orders)
     assert faults.zone_of(region, NAME, "primary") == standby
-    assert orders.one("select n from counted where id = 2") == 7
-    assert not [event for event in rds.events(NAME) if "could not apply" in event]
+    assert orders.one("select n from counted where id = 12") == 7
+    assert stops() == before
     orders.ask("drop table counted, recounted")
 
 

@@ -44,6 +44,11 @@ KNOWN_FAULTS = {
         _MARIADB + _MYSQL,
         ("default_storage_engine",),
     ),
+    "MEMORY table made durable": KnownFault(
+        "A copy that has only some rows of a MEMORY table keeps just those when the table gets another engine.",
+        _MARIADB + _MYSQL,
+        ("memory_table_becomes_durable",),
+    ),
     "versioning by transaction": KnownFault(
         "A table that is versioned by transaction ids has each server's own ids.",
         _MARIADB,

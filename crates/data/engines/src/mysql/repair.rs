@@ -18,6 +18,8 @@ use crate::process::blocking;
 const DOING: &str = "repair tables";
 /// How long the check or the repair of one table may take.
 const TABLE_MAX: Duration = Duration::from_secs(6 * 3_600);
+/// What the check says of a table that it need not look at.
+const WAS_CLOSED: &str = "Table is already up to date";
 const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
     WHERE engine IN ('MyISAM', 'Aria') AND table_schema NOT IN ('information_schema', 'mysql')";
 
@@ -29,25 +31,18 @@ pub(super) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineErr
         return Ok(());
     }
     let session = server.session();
-    let is_whole = async |statement: String| {
+    let verdict = async |statement: String| {
         let told = session.ask_within(TABLE_MAX, DOING, &statement).await?;
-        // The last row is the verdict. A table that is whole has its status there, and a damaged one an error.
         let last = told.last().map(std::slice::from_ref).unwrap_or_default();
-        let is_status = text(last, "Msg_type").as_deref() == Some("status");
-        Ok::<_, EngineError>(
-            is_status && text(last, "Msg_text").as_deref() != Some("Operation failed"),
-        )
+        Ok::<_, EngineError>(text(last, "Msg_text").unwrap_or_default())
     };
     for row in session.ask_within(TABLE_MAX, DOING, TABLES).await? {
         let (database, name): (String, String) = mysql_async::from_row(row);
         let table = format!("{}.{}", identifier(&database), identifier(&name));
-        if !is_whole(format!("CHECK TABLE {table} FAST")).await? {
-            let is_repaired = is_whole(format!("REPAIR NO_WRITE_TO_BINLOG TABLE {table}")).await?;
-            tracing::warn!(
-                table,
-                is_repaired,
-                "a table was not closed, and was damaged"
-            );
+        // The check itself passes an index that is behind, as long as it has as many entries as the table has rows.
+        if verdict(format!("CHECK TABLE {table} FAST")).await? != WAS_CLOSED {
+            let verdict = verdict(format!("REPAIR NO_WRITE_TO_BINLOG TABLE {table}")).await?;
+            tracing::info!(table, verdict, "a table that was not closed is repaired");
         }
     }
     Ok(())

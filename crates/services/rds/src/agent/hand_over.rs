@@ -27,7 +27,7 @@ fn is_planned(instance: &Instance) -> bool {
 
 /// Has a replaced PostgreSQL end its clients and go on sending for a moment. The caller ends it.
 pub(super) async fn send_rest(instance: &Instance, server: &Server) -> Result<(), EngineError> {
-    // A MySQL that is stopped in order would answer commits that no standby has.
+    // A MySQL that is stopped in order could answer commits that no standby has.
     let (Server::Postgres(server), true) = (server, is_planned(instance)) else {
         return Ok(());
     };
