@@ -22,7 +22,7 @@ use crate::process::blocking;
 
 const DOING: &str = "copy the data";
 const TOOL: &str = "mariadb-backup";
-/// What the names of the tool's own files begin with, before and since version 11.1.
+/// The prefixes of the tool's own files, before and since version 11.1.
 const TOOLS_FILES: [&str; 3] = ["xtrabackup_", "mariadb_backup_", "backup-my.cnf"];
 
 impl MysqlInstall {

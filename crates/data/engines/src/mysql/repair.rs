@@ -18,7 +18,7 @@ use crate::process::blocking;
 const DOING: &str = "repair tables";
 /// How long the check or the repair of one table may take.
 const TABLE_MAX: Duration = Duration::from_secs(6 * 3_600);
-/// What the check says of a table that it need not look at.
+/// The verdict of `CHECK TABLE … FAST` on a table that was closed.
 const WAS_CLOSED: &str = "Table is already up to date";
 const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
     WHERE engine IN ('MyISAM', 'Aria') AND table_schema NOT IN ('information_schema', 'mysql')";
