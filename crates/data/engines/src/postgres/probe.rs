@@ -264,6 +264,17 @@ pub async fn follower_lag(client: &Client) -> Result<Option<FollowerLag>, Engine
     }))
 }
 
+/// Ends the streams to all followers but the synchronous standby.
+///
+/// # Errors
+/// [`EngineError::Sql`].
+pub async fn end_async_streams(client: &Client) -> Result<(), EngineError> {
+    const QUERY: &str =
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE sync_state = 'async'";
+    ask(client, "end the replicas' streams", QUERY, &[]).await?;
+    Ok(())
+}
+
 /// Whether this backend waits for the synchronous standby; false when there is no such backend.
 ///
 /// # Errors

@@ -1,15 +1,16 @@
 //! A planned failover that leaves no read replica ahead of the new primary.
 //!
 //! The replaced primary learns of the failover when its successor does, and sends its log until it ends. A replica with log that the
-//! successor lacks would need a fresh copy. So the successor receives until then. Both waits are short, as clients wait too.
+//! successor lacks would need a fresh copy. So the replicas are cut off first, and the successor receives until the end. Both waits
+//! are short, as clients wait too.
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use quorate_engines::EngineError;
 use quorate_engines::mysql::follow_state;
-use quorate_engines::postgres::{StopMode, follower_lag};
+use quorate_engines::postgres::{StopMode, end_async_streams, follower_lag};
 
 use crate::agent::server::Server;
 use crate::model::Instance;
@@ -31,6 +32,11 @@ pub(super) async fn send_rest(instance: &Instance, server: &Server) -> Result<()
     let (Server::Postgres(server), true) = (server, is_planned(instance)) else {
         return Ok(());
     };
+    // The stop writes log until it is cut short, and lets no replica in again.
+    let cut_off = async { end_async_streams(&*server.admin().await?).await };
+    if let Ok(Err(error)) = timeout(SENDING, cut_off).await {
+        tracing::debug!(%error, "a replaced primary goes on sending to its replicas");
+    }
     match server.stop(StopMode::Fast, SENDING).await {
         Err(EngineError::Timeout { .. }) => Ok(()),
         stopped => stopped.map(drop),
