@@ -127,10 +127,13 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, engine, source):
         writer.join()
     assert not [event for event in rds.events(NAME) if "paused" in event]
     assert "was not taken" not in region.log_tail(10_000)
+    # Neither the standby nor the snapshot has these rows.
+    source.ask("update in_MEMORY set id = id + 2")
     rds.wait_available(NAME)
     rds.api.reboot_db_instance(DBInstanceIdentifier=NAME, ForceFailover=True)
     faults.wait_primary(region, NAME, standby)
     source.wait("select count(*) from ticks", len(ticks))
+    assert not [event for event in rds.events(NAME) if "could not apply" in event]
     assert source.one("select count(*) from in_MyISAM") == len(ticks) + 2
     source.ask("drop table large")
     rds.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="taken", DBSnapshotIdentifier="large")

@@ -12,6 +12,7 @@ use super::admin::literal;
 use super::binlog::end_of;
 use super::copy::{CopyPlace, Wait, add_log, is_log, remove_files};
 use super::follow::text;
+use super::memory_tables;
 use super::replay::{START_MAX, STOP_MAX, transactions_of};
 use super::running::RunningMysql;
 use super::still::copy_tree;
@@ -39,6 +40,7 @@ impl RunningMysql {
         let running = to.server.launch(to.config, &to.admin_password).await?;
         running.wait_ready(START_MAX).await?;
         let has = transactions_of(&running).await?;
+        memory_tables::note_in_clone(&running).await?;
         running.process().stop(STOP_MAX).await?;
         let completed = blocking(move || {
             remove_files(&data, |file| is_log(&data, file))?;

@@ -13,28 +13,47 @@ use std::path::Path;
 
 use super::admin::identifier;
 use super::flavour::Flavour;
+use super::paths::any_table_file;
 use super::running::RunningMysql;
+use crate::durable;
 use crate::error::EngineError;
 
+const LOOKING: &str = "look for MEMORY tables";
 /// MySQL logs the `TRUNCATE` from a session of its own, which heeds nothing but the default database of the one that opens.
 const UNLOGGED_DATABASE: &str = "rds_unlogged_start";
 const TABLES: &str = "FROM information_schema.tables WHERE engine = 'MEMORY' \
     AND table_schema NOT IN ('information_schema', 'performance_schema')";
+/// In a data folder that has such tables without `.sdi` files: MySQL's clone plugin leaves those out.
+const CLONED: &str = "quorate-memory-tables";
 
-/// Whether a data folder, on which no server runs, has a MEMORY table.
+/// Whether a data folder, on which no server runs, may have a MEMORY table.
 pub(super) fn has_memory_tables(data: &Path) -> io::Result<bool> {
-    for database in fs::read_dir(data)? {
-        let database = database?;
-        if !database.file_type()?.is_dir() {
-            continue;
-        }
-        for file in fs::read_dir(database.path())? {
-            if defines_memory_table(&file?.path())? {
-                return Ok(true);
-            }
-        }
+    Ok(data.join(CLONED).exists() || any_table_file(data, defines_memory_table)?)
+}
+
+/// Notes in the data folder of a server that was started on a clone whether it has such tables.
+pub(super) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineError> {
+    if is_any_left(server).await? {
+        let note = server.paths().data().join(CLONED);
+        server.account().write_private(&note, "")?;
     }
-    Ok(false)
+    Ok(())
+}
+
+/// Removes that note once they are all gone, so that later starts apply the log strictly again.
+pub(super) async fn forget_dropped(server: &RunningMysql) -> Result<(), EngineError> {
+    let note = server.paths().data().join(CLONED);
+    if note.exists() && !is_any_left(server).await? {
+        durable::remove(&note).map_err(EngineError::io(LOOKING))?;
+    }
+    Ok(())
+}
+
+async fn is_any_left(server: &RunningMysql) -> Result<bool, EngineError> {
+    let found = server
+        .ask(LOOKING, &format!("SELECT 1 {TABLES} LIMIT 1"))
+        .await?;
+    Ok(!found.is_empty())
 }
 
 /// Reads MariaDB's `.frm` files, and the `.sdi` files that MySQL has for tables outside InnoDB.

@@ -36,6 +36,25 @@ const LOGS: [&str; 5] = [
     RECEIVED,
 ];
 
+/// Whether any file in the databases of a data folder is one that is looked for. Blocks.
+pub(super) fn any_table_file(
+    data: &Path,
+    is_found: fn(&Path) -> io::Result<bool>,
+) -> io::Result<bool> {
+    for database in fs::read_dir(data)? {
+        let database = database?;
+        if !database.file_type()?.is_dir() {
+            continue;
+        }
+        for file in fs::read_dir(database.path())? {
+            if is_found(&file?.path())? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
 /// Where one server keeps its files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlPaths {

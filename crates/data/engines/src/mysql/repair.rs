@@ -3,7 +3,7 @@
 //! Their rows are written at once, and their indexes may be behind. MySQL repairs no such table by itself. MariaDB does at the first
 //! use, but can fail that statement. Either would stop the applier, so a follower repairs them before it follows.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::admin::identifier;
 use super::follow::text;
+use super::paths::any_table_file;
 use super::running::RunningMysql;
 use crate::error::EngineError;
 use crate::process::blocking;
@@ -26,7 +27,7 @@ const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR
 /// Repairs what needs it. A table that cannot be repaired stops the applier when it is used, and the follower is then copied afresh.
 pub(super) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineError> {
     let data = server.paths().data();
-    let is_needed = blocking(move || has_open_tables(&data)).await;
+    let is_needed = blocking(move || any_table_file(&data, is_open_index)).await;
     if !is_needed.map_err(EngineError::io(DOING))? {
         return Ok(());
     }
@@ -48,28 +49,21 @@ pub(super) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Reads the files, as MariaDB would open every table to tell its engine.
-fn has_open_tables(data: &Path) -> io::Result<bool> {
+/// Reads the file, as MariaDB would open every table to tell its engine.
+fn is_open_index(file: &Path) -> io::Result<bool> {
     /// Where the head of an index file counts the writers that have not closed it.
     const OPEN_COUNT_AT: u64 = 24;
-    for database in fs::read_dir(data)? {
-        let database = database?;
-        if !database.file_type()?.is_dir() || database.file_name() == "mysql" {
-            continue;
-        }
-        for file in fs::read_dir(database.path())? {
-            let path = file?.path();
-            if path
-                .extension()
-                .is_some_and(|ending| ending == "MYI" || ending == "MAI")
-            {
-                let mut count = [0; 2];
-                let bytes = File::open(path)?.read_at(&mut count, OPEN_COUNT_AT)?;
-                if bytes < count.len() || count != [0; 2] {
-                    return Ok(true);
-                }
-            }
-        }
+    let is_index = file
+        .extension()
+        .is_some_and(|ending| ending == "MYI" || ending == "MAI");
+    if !is_index
+        || file
+            .parent()
+            .is_some_and(|database| database.ends_with("mysql"))
+    {
+        return Ok(false);
     }
-    Ok(false)
+    let mut count = [0; 2];
+    let bytes = File::open(file)?.read_at(&mut count, OPEN_COUNT_AT)?;
+    Ok(bytes < count.len() || count != [0; 2])
 }

@@ -114,6 +114,10 @@ impl RunningMysql {
         self.account.write_private(file, &self.admin.option_file())
     }
 
+    pub(super) fn account(&self) -> &EngineAccount {
+        &self.account
+    }
+
     pub(super) fn looked_through(&self) -> &Mutex<Option<LookedThrough>> {
         &self.looked_through
     }
@@ -207,6 +211,7 @@ impl RunningMysql {
             let left = within.saturating_sub(since.elapsed());
             match tokio::time::timeout(left, self.admin.connect()).await {
                 Ok(Ok(())) if self.config().await.role.follows() => {
+                    memory_tables::forget_dropped(self).await?;
                     return repair_tables(self).await;
                 }
                 Ok(Ok(())) => return Ok(()),
