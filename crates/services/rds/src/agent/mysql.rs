@@ -115,6 +115,8 @@ impl Member {
                 CopyFacts::Led(_) => Pair::Returns,
                 _ => Pair::Answers,
             },
+            // A standby that restarts during its promotion has yet to apply what it acknowledged.
+            _ if start.upstream.is_some() && instance.source.is_none() => Pair::Answers,
             _ if start.waits_for.is_some() => Pair::Waits,
             _ => Pair::Apart,
         })
