@@ -75,6 +75,11 @@ KNOWN_FAULTS = {
         ("archive_or_blackhole_table",),
         actions=(NEW_REPLICA,),
     ),
+    "export after a dropped column": KnownFault(
+        "The stock MySQL 8.0.33 crashes at FLUSH TABLES FOR EXPORT once an ENUM with an empty member was dropped.",
+        ("mysql-8.0",),
+        ("lock_for_export",),
+    ),
     "reset of the binary log": KnownFault(
         "A reset of the binary log stops followers until they are copied afresh, and leaves a gap in the backups.",
         _MARIADB + _MYSQL,
