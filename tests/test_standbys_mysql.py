@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+from contextlib import contextmanager
 
 import pymysql
 import pytest
@@ -19,8 +20,8 @@ WITHIN_S = 120
 
 @pytest.fixture(scope="module")
 def region(make_region):
-    # Long enough for a commit to be seen waiting for a standby that is paused.
-    region = make_region(standby_loss_ms=6_000)
+    # Long enough for a commit to be seen waiting for a standby that is paused, and to write while a node is.
+    region = make_region(standby_loss_ms=6_000, lease_ms=6_000, margin_ms=300)
     region.start()
     return region
 
@@ -49,11 +50,11 @@ def fail_over(region, rds, database):
     database.serves()
 
 
-def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, orders):
-    _, standby = faults.wait_in_sync(region, NAME)
+@contextmanager
+def replica_outside(engine, database, tables):
+    """A user's own server that follows some tables by file and position, and acknowledges what it receives."""
     if engine == "mariadb":
-        options, status = ["--rpl-semi-sync-slave-enabled"], "show master status"
-        change, word = "change master to", "master"
+        options, change, word = ["--rpl-semi-sync-slave-enabled"], "change master to", "master"
     else:
         options = [
             "--plugin-load-add=semisync_replica.so",
@@ -62,13 +63,57 @@ def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, order
             "--enforce-gtid-consistency",
         ]
         options += [f"--plugin-dir={roots.made('sid')}/usr/lib/mysql/plugin"]
-        status = "show binary log status"
         change, word = "change replication source to source_ssl = 1,", "source"
     settings = ("host", "port", "user", "password", "log_file", "log_pos")
     follow = f"{change} " + ", ".join(f"{word}_{name} = %s" for name in settings)
-    with StockServer(engine, *options, "--replicate-wild-do-table=shop.%") as outside:
-        outside.ask(follow, orders.host, orders.port, MASTER, PASSWORD, *orders.ask(status)[0][:2])
+    with StockServer(engine, *options, f"--replicate-wild-do-table=shop.{tables}") as outside:
+        outside.ask(follow, database.host, database.port, MASTER, PASSWORD, *log_end(database))
         outside.ask("start replica")
+        yield outside
+
+
+def log_end(database):
+    return database.ask("show binary logs")[-1][:2]
+
+
+@pytest.fixture
+def read_by_users(region, orders):
+    """The primary keeps its log for users, and the standby has begun to mirror it."""
+    orders.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
+    wait_mirrored(region, orders)
+    yield
+    orders.ask("call mysql.rds_set_configuration('binlog retention hours', null)")
+
+
+def wait_mirrored(region, database):
+    _, standby = faults.wait_in_sync(region, NAME, WITHIN_S)
+    name, size = log_end(database)
+
+    def is_mirrored():
+        found = faults.node_folder(region, standby).glob(f"members/*/log-mirror/{name}")
+        return any(file.stat().st_size >= size for file in found)
+
+    until(is_mirrored, WITHIN_S, "the standby has mirrored the log")
+
+
+def lose_primary_after(region, database, *statements):
+    """Only the standby's relay log gets these statements: the node that would hand them to the mirror is paused."""
+    primary, standby = faults.wait_in_sync(region, NAME, WITHIN_S)
+    with database.connect() as session:
+        processes.send(faults.node_pid(region, primary), signal.SIGSTOP)
+        try:
+            for statement in statements:
+                session.execute(statement)
+        finally:
+            faults.kill_zone(region, primary)
+    faults.wait_primary(region, NAME, standby, WITHIN_S)
+    database.serves()
+    region.zone("start", primary)
+
+
+def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, orders):
+    _, standby = faults.wait_in_sync(region, NAME)
+    with replica_outside(engine, orders, "%") as outside:
         orders.ask("create table acknowledged (id int primary key)")
         outside.wait("select count(*) from acknowledged", 0)
         assert orders.ask("show global status like 'rpl_semi_sync_%_clients'")[0][1] == "2"
@@ -93,10 +138,74 @@ def test_a_standby_restarts_with_a_large_row_in_its_relay_log(region, rds, order
     orders.ask("drop table large")
 
 
-def test_readers_of_the_binary_log_are_told_of_a_failover(region, rds, orders):
-    orders.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
-    fail_over(region, rds, orders)
-    rds.wait_event(NAME, "must go on by GTID")
+@pytest.mark.usefixtures("read_by_users")
+def test_a_reader_of_the_binary_log_goes_on_from_its_position_after_failovers(region, rds, engine, orders):
+    with replica_outside(engine, orders, "captured") as outside:
+        orders.ask("create table captured (id int primary key)")
+        orders.ask("insert into captured values (1)")
+        outside.wait("select count(*) from captured", 1)
+        outside.ask("stop replica")
+        orders.ask("flush binary logs")
+        orders.ask("insert into captured values (2)")
+        wait_mirrored(region, orders)
+        lose_primary_after(region, orders, "insert into captured values (3)", "alter table captured add n int")
+        orders.ask("insert into captured values (4, 0)")
+        fail_over(region, rds, orders)
+        orders.ask("insert into captured values (5, 0)")
+        outside.ask("start replica")
+        outside.wait("select count(*) from captured", 5)
+    assert not [event for event in rds.events(NAME) if "binary log of its own" in event]
+    assert restore(rds, orders, "copy").one("select count(*) from captured") == 5
+    rds.delete("copy")
+
+
+@pytest.mark.usefixtures("read_by_users")
+def test_a_position_that_the_standby_could_not_mirror_is_refused_and_not_misread(region, rds, orders):
+    orders.ask("flush binary logs")
+    wait_mirrored(region, orders)
+    kept, _ = log_end(orders)
+    lose_primary_after(region, orders, "flush binary logs", "create table unmirrored (id int)")
+    rds.wait_event(NAME, "has a binary log of its own")
+    with pytest.raises(pymysql.Error, match="Could not find target log"):
+        orders.ask(f"show binlog events in '{kept}'")
+    orders.ask("drop table unmirrored")
+
+
+def test_a_standby_that_crashes_during_its_promotion_applies_what_it_has_acknowledged(region, orders):
+    orders.ask("create table held (id int primary key)")
+    primary, standby = faults.wait_in_sync(region, NAME, WITHIN_S)
+    host, port = faults.member(region, NAME, "standby")["address"].rsplit(":", 1)
+    with orders.connect(host=host, port=int(port)) as direct:
+        until(lambda: direct.execute("lock tables held read") is not None, 30, "it has the table", quiet=orders.ERRORS)
+        orders.ask("insert into held values (1)")
+        faults.kill_zone(region, primary)
+        faults.wait_primary(region, NAME, standby, WITHIN_S)
+        faults.kill_engines(region, standby)
+    orders.serves()
+    region.zone("start", primary)
+    assert orders.one("select count(*) from held") == 1
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+
+
+@mariadb_only
+def test_users_are_told_of_statements_after_which_copies_differ(rds, orders):
+    def told(part):
+        return sum(part in event for event in rds.events(NAME))
+
+    period = "a bigint unsigned as row start, z bigint unsigned as row end, period for system_time (a, z)"
+    orders.ask("create procedure own() select 1")
+    orders.ask(f"create table versioned (id int, {period}) with system versioning")
+    rds.wait_event(NAME, "versioned by transaction ids")
+    with pytest.raises(pymysql.IntegrityError):
+        orders.ask("create or replace table versioned (id int primary key) select 1 id union all select 1")
+    rds.wait_event(NAME, "CREATE OR REPLACE TABLE has failed")
+    assert told("definer of a new routine") == 0
+    orders.ask("drop table if exists versioned")
+    orders.ask("create user reporter")
+    orders.ask("create definer = reporter procedure report() select 1")
+    rds.wait_event(NAME, "definer of a new routine")
+    for dropped in ("procedure own", "procedure report", "user reporter"):
+        orders.ask(f"drop {dropped}")
 
 
 def test_a_replica_goes_on_after_its_relay_log_was_rotated(region, rds, orders):
@@ -116,6 +225,7 @@ def test_memory_tables_keep_no_follower_or_restore_from_working(region, rds, ord
     orders.ask(hit)
     replica = MysqlDatabase(region, rds.replica("replica", NAME))
     assert replica.one("select count(*) from online") == 0
+    rds.wait_event(NAME, "has the engine MEMORY")
     # Each failover restarts a server, which then lacks the rows.
     for row in range(2):
         orders.ask(hit)
@@ -212,21 +322,6 @@ def test_a_dump_of_all_databases_locks_nobody_out(region, rds, orders):
     fail_over(region, rds, orders)
     orders.ask("call mysql.rds_show_configuration()")
     faults.wait_in_sync(region, NAME, WITHIN_S)
-
-
-def test_a_position_in_the_log_of_the_replaced_primary_is_refused_and_not_misread(region, rds, engine):
-    database = MysqlDatabase(region, rds.create("captured", Engine=engine, MultiAZ=True))
-    _, standby = faults.wait_in_sync(region, "captured", WITHIN_S)
-    database.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
-    database.ask("flush binary logs")
-    kept = database.ask("show binary logs")[-1][0]
-    rds.wait_available("captured")
-    rds.api.reboot_db_instance(DBInstanceIdentifier="captured", ForceFailover=True)
-    faults.wait_primary(region, "captured", standby, WITHIN_S)
-    rds.wait_event("captured", "has a binary log of its own")
-    with pytest.raises(pymysql.Error, match="Could not find target log"):
-        database.ask(f"show binlog events in '{kept}'")
-    rds.delete("captured")
 
 
 def test_a_replaced_primary_follows_with_the_tables_that_it_had_open(region, rds, orders):

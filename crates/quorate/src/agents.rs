@@ -59,6 +59,7 @@ pub(crate) fn rds_agent(
         issuer(own)?,
         engines.account.clone(),
         engines.databases(&engines.known)?,
+        own.caller.clone(),
     );
     let host = host
         .with_archive(parts.archive.cloned())

@@ -12,7 +12,8 @@ use super::gtid_set::GtidSet;
 
 pub(super) const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
 pub(super) const HEADER_BYTES: usize = 19;
-/// Where the flags lie in a header.
+/// Where a header has the end of its event in the file, and its flags.
+const END_AT: usize = 13;
 const FLAGS_AT: usize = 17;
 /// In the flags of a file's first event, as long as the file was not closed.
 const IN_USE: u8 = 1;
@@ -44,6 +45,21 @@ pub(super) fn listed(index: &Path) -> io::Result<Vec<String>> {
     let index = fs::read_to_string(index)?;
     let names = index.lines().filter_map(|line| line.rsplit('/').next());
     Ok(names.map(str::to_owned).collect())
+}
+
+/// The number in the name of a log's file. An error for any other name.
+pub(super) fn number_of(name: &str) -> io::Result<u64> {
+    let number = name
+        .strip_prefix("binlog.")
+        .and_then(|digits| digits.parse().ok());
+    number.ok_or_else(|| io::Error::other(format!("{name} is no file of a binary log")))
+}
+
+/// Has the first bytes of a file say that its server has closed it.
+pub(super) fn mark_as_closed(head: &mut [u8]) {
+    if let Some(flags) = head.get_mut(MAGIC.len() + FLAGS_AT) {
+        *flags &= !IN_USE;
+    }
 }
 
 /// The transactions that were logged before a file.
@@ -181,6 +197,19 @@ impl LogReader {
     /// Where the present event begins.
     pub(super) fn position(&self) -> u64 {
         self.at
+    }
+
+    pub(super) fn event_bytes(&self) -> u64 {
+        self.end - self.at
+    }
+
+    /// Whether the present event of a relay log began at this position of its source's file. None where it does not tell: since
+    /// MariaDB 11.4 only the first and the last event of a transaction do.
+    pub(super) fn was_logged_at(&self, position: u64) -> Option<bool> {
+        let end = Fields(&self.read[END_AT..])
+            .number(4)
+            .filter(|end| *end != 0)?;
+        Some((position + self.event_bytes()) % (1 << 32) == end)
     }
 
     /// Goes to the next event. None at the end of the file, and at an event that a crash has cut short.

@@ -4,44 +4,44 @@
 //! would go on at another place after a failover, and might not notice. Under other names the server refuses that client.
 
 use std::fs::File;
-use std::io;
 
-use quorate_base::Epoch;
+use quorate_base::{Epoch, ZoneName};
 
-use super::binlog::log_files;
+use super::binlog::{log_files, number_of};
 use super::paths::MysqlPaths;
 use crate::error::EngineError;
 
-/// How many files a server can begin before their names are those of a later copy.
+/// How many files a server can begin before their names are those of another copy.
 const APART: u64 = 10_000;
+const ZONES: u64 = 3;
 /// The engines end a little above it.
 const NUMBER_MAX: u64 = 2_000_000_000;
 
-/// Has the server that first starts on a copy, which was made in this epoch, number its own files far from its source's.
+/// Has the next server in this zone and epoch number its own files far from those that it got from its source.
 ///
 /// # Errors
 /// [`EngineError::Io`].
-pub fn number_log_apart(paths: &MysqlPaths, epoch: Epoch) -> Result<(), EngineError> {
+pub fn number_log_apart(
+    paths: &MysqlPaths,
+    epoch: Epoch,
+    zone: &ZoneName,
+) -> Result<(), EngineError> {
     let data = paths.data();
     let numbered = || {
-        let last = log_files(&data)?.pop().unwrap_or_default();
-        let last = last
-            .trim_start_matches("binlog.")
-            .parse()
-            .map_err(io::Error::other)?;
+        let last = number_of(&log_files(&data)?.pop().unwrap_or_default())?;
+        let number = decide_number(last, epoch, zone.letter());
         // A server goes on from the highest number in its folder, whether its index lists that file or not.
-        File::create(data.join(format!("binlog.{:06}", decide_number(last, epoch))))?;
+        File::create(data.join(format!("binlog.{number:06}")))?;
         File::open(&data)?.sync_all()
     };
     numbered().map_err(EngineError::io("number the binary log of a copy"))
 }
 
-/// The epoch keeps it from the numbers of an earlier standby that has led since.
-fn decide_number(last: u64, epoch: Epoch) -> u64 {
-    let above_source = (last / APART + 1) * APART;
-    above_source
-        .max(epoch.0.saturating_mul(APART))
-        .min(NUMBER_MAX)
+/// The epoch keeps it from the numbers of an earlier standby that has led since, and the zone from those of a second standby.
+fn decide_number(last: u64, epoch: Epoch, zone: char) -> u64 {
+    let round = (last / (APART * ZONES) + 1).max(epoch.0);
+    let place = u64::from(zone).saturating_sub(u64::from('a')) % ZONES;
+    round.saturating_mul(APART * ZONES).min(NUMBER_MAX) + place * APART
 }
 
 #[cfg(test)]
@@ -49,14 +49,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_numbers_above_its_source_and_earlier_copies() {
-        for (last, epoch, number) in [
-            (3, 1, 10_000),
-            (10_002, 2, 20_000),
-            (7, 3, 30_000),
-            (45_000, 2, 50_000),
+    fn a_copy_numbers_above_its_source_and_apart_from_other_copies() {
+        for (last, epoch, zone, number) in [
+            (3, 1, 'a', 30_000),
+            (3, 1, 'c', 50_000),
+            (50_002, 1, 'a', 60_000),
+            (7, 3, 'b', 100_000),
         ] {
-            assert_eq!(decide_number(last, Epoch(epoch)), number);
+            assert_eq!(decide_number(last, Epoch(epoch), zone), number);
         }
     }
 }

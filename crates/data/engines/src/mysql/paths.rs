@@ -4,6 +4,7 @@
 //!   ROOT/my.cnf           rendered at each start and change
 //!   ROOT/init.sql         the administrator's account, run by the server at its start
 //!   ROOT/data/            the data folder; a mount of its own for a member of a cluster
+//!   ROOT/log-mirror/      a standby's mirror of its primary's binary log
 //!   ROOT/tmp/             temporary tables and files: nothing in it outlives the server
 //!   ROOT/tls/             certificates
 //!   ROOT/log/             the server's log, those of slow and of all queries (see `logs`)
@@ -111,6 +112,12 @@ impl MysqlPaths {
     /// What the server runs at its start.
     pub(super) fn init_file(&self) -> PathBuf {
         self.root().join("init.sql")
+    }
+
+    /// Where a standby mirrors its primary's binary log.
+    #[must_use]
+    pub fn log_mirror(&self) -> PathBuf {
+        self.root().join("log-mirror")
     }
 
     /// Temporary tables and files.

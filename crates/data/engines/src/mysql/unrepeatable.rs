@@ -8,15 +8,12 @@
 //! So they are looked for: an archive's chain ends before one, and a follower that has applied one is copied afresh.
 
 use std::fs;
-use std::io;
-use std::path::Path;
 
-use super::binlog::{LogReader, log_files};
 use super::flavour::Flavour;
+use super::look_through::look_through;
 use super::running::RunningMysql;
 use super::words::Words;
 use crate::error::EngineError;
-use crate::process::blocking;
 
 /// For users: why a copy or a chain of log ends.
 pub const UNREPEATABLE: &str =
@@ -41,48 +38,14 @@ const FUNCTIONS: [&str; 14] = [
     "uuid_v7",
 ];
 
-/// How far a server's own log was looked through.
-#[derive(Debug, Clone)]
-pub(super) struct LookedThrough {
-    file: String,
-    position: u64,
-}
-
-impl LookedThrough {
-    /// For a server that has just started, and has begun a file for this run.
-    fn nothing(data: &Path) -> io::Result<LookedThrough> {
-        Ok(LookedThrough {
-            file: log_files(data)?.pop().unwrap_or_default(),
-            position: 0,
-        })
-    }
-
-    /// Goes on to the end of the log. True when such a statement was found on the way. Blocks.
-    fn go_on(&mut self, data: &Path, flavour: Flavour) -> io::Result<bool> {
-        let files = log_files(data)?;
-        let from = files.iter().position(|file| *file == self.file);
-        let mut is_found = false;
-        for file in files.into_iter().skip(from.unwrap_or(0)) {
-            let start = if file == self.file { self.position } else { 0 };
-            let mut log = LogReader::open(&data.join(&file))?;
-            log.go_to(start)?;
-            log.each_statement(u64::MAX, 0, |statement| {
-                is_found |= is_unrepeatable(flavour, statement.text)
-            })?;
-            (self.file, self.position) = (file, log.position());
-        }
-        Ok(is_found)
-    }
-}
-
 /// Whether a follower has applied such a statement, so that its data is not its source's.
 ///
 /// # Errors
 /// [`EngineError::Io`].
 pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineError> {
     let mark = server.paths().data().join(DIFFERS);
-    look_through(server, move |is_found| {
-        if is_found {
+    look_through(server, find, move |found| {
+        if !found.is_empty() {
             fs::File::create(&mark)?.sync_all()?;
         }
         Ok(mark.exists())
@@ -95,27 +58,11 @@ pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineEr
 /// # Errors
 /// [`EngineError::Io`].
 pub async fn has_logged_unrepeatable(server: &RunningMysql) -> Result<bool, EngineError> {
-    look_through(server, Ok).await
+    look_through(server, find, |found| Ok(!found.is_empty())).await
 }
 
-/// Reads the new part of the server's log, and has `conclude` make the answer of whether such a statement is in it.
-async fn look_through(
-    server: &RunningMysql,
-    conclude: impl FnOnce(bool) -> io::Result<bool> + Send + 'static,
-) -> Result<bool, EngineError> {
-    let flavour = server.flavour();
-    let (data, mut held) = (server.paths().data(), server.looked_through().lock().await);
-    let before = held.clone();
-    let looked = blocking(move || {
-        let mut at = before.map_or_else(|| LookedThrough::nothing(&data), Ok)?;
-        let answer = conclude(at.go_on(&data, flavour)?)?;
-        Ok((at, answer))
-    });
-    let (at, answer) = looked
-        .await
-        .map_err(EngineError::io("look through the binary log"))?;
-    *held = Some(at);
-    Ok(answer)
+fn find(flavour: Flavour, statement: &[u8]) -> Option<()> {
+    is_unrepeatable(flavour, statement).then_some(())
 }
 
 pub(super) fn is_unrepeatable(flavour: Flavour, statement: &[u8]) -> bool {

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use quorate_base::{Epoch, UnixMillis};
 use quorate_engines::EngineError;
 use quorate_engines::postgres::MemberPaths;
-use quorate_rds::agent::{Analyzing, MemberHandle, Upgrading};
+use quorate_rds::agent::{Analyzing, Upgrading};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
 
@@ -200,20 +200,17 @@ impl Member {
 
     pub(super) fn adopt(&mut self, engine: Engine) {
         if let Server::Postgres(server) = &engine.server {
-            let handle = MemberHandle {
-                server: server.clone(),
-            };
-            let mut members = self.host.base.members.lock().expect("no holder panics");
-            members.insert(self.resource_id.clone(), handle);
+            let server = Some(server.clone());
+            self.host
+                .base
+                .note_cluster_server(&self.resource_id, server);
         }
         self.engine = Some(engine);
         self.silent_since = None;
     }
 
     fn drop_engine(&mut self) {
-        let mut members = self.host.base.members.lock().expect("no holder panics");
-        members.remove(&self.resource_id);
-        drop(members);
+        self.host.base.note_cluster_server(&self.resource_id, None);
         self.engine = None;
         self.analyzing = None;
     }

@@ -11,6 +11,7 @@ use quorate_control::Stored;
 use quorate_region::transport::{Requester, Router};
 
 use crate::agent::host::AgentHost;
+use crate::agent::server::Server;
 use crate::model::Instance;
 
 /// The method's name among the calls between processes.
@@ -42,13 +43,10 @@ async fn deliver(host: &AgentHost, question: &CancelQuestion) -> Result<bool, St
     let read = host.catalog.view().read::<Instance>(&question.instance);
     let stored: Option<Stored<Instance>> = read.map_err(|e| e.to_string())?;
     let stored = stored.ok_or_else(|| String::from("there is no such instance"))?;
-    let handle = {
-        let members = host.members.lock().expect("no holder of the lock panics");
-        members.get(&stored.record.resource_id).cloned()
+    let Some(Server::Postgres(server)) = host.server_of(&stored.record.resource_id) else {
+        return Err(String::from("no engine of this instance runs here"));
     };
-    let handle = handle.ok_or_else(|| String::from("no engine of this instance runs here"))?;
-    let outcome = handle
-        .server
+    let outcome = server
         .deliver_cancel(&question.packet)
         .await
         .map_err(|e| e.to_string())?;

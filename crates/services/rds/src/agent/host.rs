@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 use std::time::Duration;
 
 use quorate_archive::Archive;
@@ -11,11 +11,13 @@ use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Lease, Txn};
 use quorate_engines::guard::GuardProgram;
 use quorate_engines::mysql::{MysqlHost, MysqlInstall, lacks_tokens};
+use quorate_engines::postgres::RunningPostgres;
 use quorate_engines::{EngineAccount, EngineError, PostgresInstall, SettingContext, SettingType};
 use quorate_region::EngineIssuer;
+use quorate_region::transport::Caller;
 
 use crate::agent::logins::Logins;
-use crate::agent::member::MemberHandle;
+use crate::agent::server::Server;
 use crate::catalogue::{PRELOAD_LIBRARIES, Program, enum_words, mysql_parameters};
 use crate::events::ResourceOwner;
 use crate::model::{EngineParameters, EngineVersion, Host, ParameterContext, ParameterSpec};
@@ -72,8 +74,10 @@ pub struct AgentHost {
     pub(crate) archive: Option<Archive>,
     /// Where engines ask about tokens; none where nobody answers.
     pub(crate) logins: Option<Logins>,
-    /// Running members by resource id, for cancel requests.
-    pub members: Mutex<BTreeMap<String, MemberHandle>>,
+    /// The way to other nodes.
+    pub(crate) caller: Arc<Caller>,
+    /// The running servers by resource id, for calls from other processes.
+    servers: Mutex<BTreeMap<String, Server>>,
 }
 
 impl AgentHost {
@@ -86,9 +90,9 @@ impl AgentHost {
         issuer: EngineIssuer,
         account: EngineAccount,
         installs: Installs,
+        caller: Arc<Caller>,
     ) -> AgentHost {
         let guard = GuardProgram::own();
-        let members = Mutex::default();
         AgentHost {
             config,
             catalog,
@@ -99,7 +103,8 @@ impl AgentHost {
             installs: RwLock::new(Arc::new(installs)),
             archive: None,
             logins: None,
-            members,
+            caller,
+            servers: Mutex::default(),
         }
     }
 
@@ -114,6 +119,25 @@ impl AgentHost {
     pub fn with_logins(self, logins: Logins) -> AgentHost {
         let logins = Some(logins);
         AgentHost { logins, ..self }
+    }
+
+    pub(super) fn servers(&self) -> MutexGuard<'_, BTreeMap<String, Server>> {
+        self.servers.lock().expect(UNBROKEN)
+    }
+
+    /// Has cancel requests for a cluster's member go to its server, or to none.
+    pub fn note_cluster_server(&self, resource_id: &str, server: Option<Arc<RunningPostgres>>) {
+        match server {
+            Some(server) => self
+                .servers()
+                .insert(resource_id.to_owned(), Server::Postgres(server)),
+            None => self.servers().remove(resource_id),
+        };
+    }
+
+    /// The server that runs here for an instance.
+    pub(super) fn server_of(&self, resource_id: &str) -> Option<Server> {
+        self.servers().get(resource_id).cloned()
     }
 
     /// The engines that are on the host at this moment.

@@ -200,7 +200,11 @@ impl Member {
         .await?;
         self.rebooting = false;
         self.restarts_as = None;
-        if completed && let Some(warning) = server.warning_for_log_readers().await? {
+        let keeps_positions = std::mem::take(&mut self.mirroring.has_taken_over);
+        if completed
+            && !keeps_positions
+            && let Some(warning) = server.warning_for_log_readers().await?
+        {
             look.tell(&self.host, warning, EventCategory::Notification)
                 .await?;
         }
@@ -422,7 +426,7 @@ pub(crate) fn has_no_room_to_lead(path: &std::path::Path) -> bool {
     room_is_below(path, ROOM_BYTES_TO_LEAD)
 }
 
-fn room_is_below(path: &std::path::Path, bytes: u64) -> bool {
+pub(super) fn room_is_below(path: &std::path::Path, bytes: u64) -> bool {
     nix::sys::statvfs::statvfs(path)
         .is_ok_and(|fs| fs.blocks_available() * fs.fragment_size() < bytes)
 }

@@ -7,6 +7,7 @@ use quorate_control::{Catalog, CatalogError, Endpoint, Leaving, Stored, Txn, Vie
 use crate::agent::driver::StepError;
 use crate::agent::facts::lineage;
 use crate::agent::host::AgentHost;
+use crate::agent::server::Server;
 use crate::catalogue::AUDIT_OPTION;
 use crate::clusters::model::ClusterParameterGroup;
 use crate::clusters::multi_az::change_endpoints;
@@ -207,9 +208,7 @@ pub(super) fn upstream_of(followed: &Instance) -> Option<UpstreamFacts> {
 
 /// Whether the engine itself keeps cancel requests from ending a commit's wait for the standby.
 fn guards_commits(host: &AgentHost, resource_id: &str) -> bool {
-    let members = host.members.lock().expect("no holder of the lock panics");
-    let member = members.get(resource_id);
-    member.is_some_and(|member| member.server.guards_commits())
+    matches!(host.server_of(resource_id), Some(Server::Postgres(server)) if server.guards_commits())
 }
 
 /// The endpoint that a record asks for, when it is not the one that the catalog has.

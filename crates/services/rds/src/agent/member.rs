@@ -1,6 +1,6 @@
 //! One member as its agent holds it: folder, engine, and what was noticed of both.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,14 +10,13 @@ use tokio::time::Instant;
 
 use quorate_control::Lease;
 use quorate_engines::Deadline;
-use quorate_engines::mysql::Source;
-use quorate_engines::postgres::{
-    ExitKind, MemberPaths, RunningPostgres, SlotRecorder, SlotRetention,
-};
+use quorate_engines::mysql::{Caveat, Source};
+use quorate_engines::postgres::{ExitKind, MemberPaths, SlotRecorder, SlotRetention};
 
 use crate::agent::archiver::Archiving;
 use crate::agent::fresh::{Growing, Tries};
 use crate::agent::host::AgentHost;
+use crate::agent::log_mirror::Mirroring;
 use crate::agent::server::Server;
 use crate::agent::snapshot::Taking;
 use crate::agent::starts::Starts;
@@ -48,6 +47,8 @@ pub(crate) struct Engine {
     pub(crate) reads_only: bool,
     /// Whom a MariaDB was told to follow.
     pub(crate) follows: Option<Source>,
+    /// What its users were told of their copies since it started.
+    pub(crate) caveats: BTreeSet<Caveat>,
     pub(crate) archiving: Option<Archiving>,
     pub(crate) summing: Option<Summing>,
     /// What a PostgreSQL does for its logical replication slots while it leads, and while it is a standby.
@@ -80,6 +81,7 @@ impl Engine {
             audit: None,
             reads_only: false,
             follows: None,
+            caveats: BTreeSet::new(),
             archiving: None,
             summing: None,
             slot_recorder: SlotRecorder::default(),
@@ -125,13 +127,6 @@ async fn hand_on_lease(server: Server, lease: Lease, mut fenced: watch::Receiver
     }
 }
 
-/// What others of the node may do with a running member that is a PostgreSQL.
-#[derive(Clone)]
-pub struct MemberHandle {
-    /// Its server.
-    pub server: Arc<RunningPostgres>,
-}
-
 /// A member and what its driver keeps in mind between two looks.
 pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
@@ -149,6 +144,7 @@ pub(crate) struct Member {
     /// Whether a follower has a stream.
     pub(crate) stream: StreamWatch,
     pub(crate) backlog: Backlog,
+    pub(crate) mirroring: Mirroring,
     /// A copy that is to replace the present one.
     pub(crate) fresh: Option<Growing>,
     /// A snapshot that is being taken.
@@ -195,6 +191,7 @@ impl Member {
             sync: SyncWatch::default(),
             stream: StreamWatch::default(),
             backlog: Backlog::default(),
+            mirroring: Mirroring::default(),
             fresh: None,
             taking: None,
             upgrading: None,
@@ -228,11 +225,9 @@ impl Member {
 
     /// Takes over a started engine.
     pub(crate) fn adopt(&mut self, engine: Engine) {
-        if let Server::Postgres(server) = &engine.server {
-            let server = server.clone();
-            self.members()
-                .insert(self.resource_id.clone(), MemberHandle { server });
-        }
+        self.host
+            .servers()
+            .insert(self.resource_id.clone(), engine.server.clone());
         self.engine = Some(engine);
         self.crashed = false;
         self.storage_full = false;
@@ -241,7 +236,7 @@ impl Member {
 
     /// Forgets an engine that has ended.
     pub(crate) fn drop_engine(&mut self) {
-        self.members().remove(&self.resource_id);
+        self.host.servers().remove(&self.resource_id);
         self.engine = None;
         self.taking = None;
         self.analyzing = None;
@@ -263,12 +258,5 @@ impl Member {
             self.host.lease.renew_now();
         }
         self.report = report;
-    }
-
-    fn members(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, MemberHandle>> {
-        self.host
-            .members
-            .lock()
-            .expect("no holder of the lock panics")
     }
 }

@@ -10,8 +10,8 @@ use quorate_engines::EngineError;
 use quorate_engines::mysql::{
     Bootstrap, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer, Pair, PasswordHash,
     REPLICATION_USER, RunningMysql, bootstrap, install_in_place, keep_configuration,
-    keep_external_source, keep_logs, keep_own_accounts, note_disabled_events, server_id, set_audit,
-    set_master_password,
+    keep_external_source, keep_logs, keep_own_accounts, logged_caveats, note_disabled_events,
+    server_id, set_audit, set_master_password,
 };
 use quorate_region::EngineIssuer;
 
@@ -182,8 +182,28 @@ impl Member {
         // A restore applies the log as a follower does.
         if has_copies || is_archived(look.instance()) {
             note_disabled_events(server).await?;
+            // A failed round would delay the next look at the standby.
+            if let Err(error) = self.tell_caveats(look, server).await {
+                tracing::warn!(instance = %look.id(), %error, "the log was not checked for statements that copies apply differently");
+            }
         }
+        self.drop_mirror().await?;
         Ok(Progress::Steady)
+    }
+
+    /// Tells users of statements after which their copies differ, once for each kind while the server runs.
+    async fn tell_caveats(&mut self, look: &Look, server: &RunningMysql) -> Result<(), StepError> {
+        for caveat in logged_caveats(server).await? {
+            if self
+                .engine
+                .as_mut()
+                .is_some_and(|engine| engine.caveats.insert(caveat))
+            {
+                look.tell(&self.host, &caveat.to_string(), EventCategory::Notification)
+                    .await?;
+            }
+        }
+        Ok(())
     }
 
     /// Has the server log who asks what, as its option group says.

@@ -87,6 +87,9 @@ impl Member {
             .watch_takeover(look, state.filter(|_| !is_replica))
             .await?;
         takeover.waits |= differs;
+        if !is_replica {
+            takeover.waits |= self.keep_mirror(look, server).await?;
+        }
         let renewal = renewal.map(|why| format!("it is copied afresh: {why}"));
         self.tell(MemberReport {
             engine: EngineState::Following,
@@ -278,7 +281,11 @@ impl Member {
             let why = "it cannot apply what it has received: see its log";
             return Err(StepError::Host(why.to_owned()));
         }
+        let mirror = self.complete_mirror(look, server).await;
         stand_alone(server).await?;
+        if let Some(mirror) = mirror {
+            return self.take_mirror_over(look, server, mirror).await;
+        }
         server.lead().await?;
         self.know_data(look).await;
         self.keep_mysql_writes(look, server).await?;

@@ -107,7 +107,7 @@ impl Member {
             MemberRole::Replica
         } else {
             let paths = MysqlPaths::new(place.root(), &self.host.account)?;
-            number_log_apart(&paths, from.lineage.epoch)?;
+            number_log_apart(&paths, from.lineage.epoch, &self.host.config.node.zone())?;
             MemberRole::Standby
         };
         if !replaces {

@@ -20,6 +20,7 @@ impl AgentHost {
     /// Answers the calls that concern this node's members.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         crate::agent::cancel::route(self, router);
+        crate::agent::log_mirror::route(self, router);
         crate::agent::logs::route(self, router);
     }
 
