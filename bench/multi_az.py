@@ -1,7 +1,7 @@
 """Multi-AZ figures of docs/benchmarks.md: how long writers wait while something breaks or changes, for each engine.
 
     python bench/multi_az.py --quorate target/dist/quorate [--runs 10] [--engines mysql mariadb]
-        [--faults kill-engine kill-node kill-zone pause-zone] [--only faults|classes|patches|clusters|throughput]
+        [--faults kill-engine kill-node kill-zone pause-zone] [--only faults|mirrors|classes|patches|clusters|throughput]
         [--roots FOLDER ...]
 
 Prints Markdown. Needs boto3, psycopg and pymysql (the tests' virtual environment has them). The region and the ledger are those of
@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any
 
 FAULTS = ("kill-engine", "kill-node", "kill-zone", "pause-zone")
-PARTS = ("faults", "classes", "patches", "clusters", "throughput")
+PARTS = ("faults", "mirrors", "classes", "patches", "clusters", "throughput")
 WAITS = "runs | p50, s | worst, s | acknowledged | lost"
 RATES = "instance, tps | pair, tps | ratio | pair that syncs, tps | ratio"
 ROUNDS, ROUND_S = 3, 3
@@ -50,6 +50,7 @@ def main() -> None:
 
     measures: dict[str, Callable[[Any, argparse.Namespace, str], None]] = {
         "faults": drills,
+        "mirrors": mirrors,
         "classes": classes,
         "clusters": clusters,
         "patches": patches,
@@ -58,7 +59,7 @@ def main() -> None:
     for part in (args.only,) if args.only else PARTS:
         print(f"\n| engine | {part} | {RATES if part == 'throughput' else WAITS} |\n|---|---|---|---|---|---|---|")
         for engine in args.engines:
-            if (part, engine) in (("clusters", "mariadb"), ("throughput", "postgres")):
+            if (part, engine) in (("clusters", "mariadb"), ("mirrors", "postgres"), ("throughput", "postgres")):
                 continue
             region = Region(backup_trial_every_ms=0)
             try:
@@ -90,6 +91,27 @@ def drills(region: Any, args: argparse.Namespace, engine: str) -> None:
             acknowledged += verdict["acknowledged"]
             lost += verdict["lost"]
         row(engine, fault, gaps, acknowledged, lost)
+
+
+def mirrors(region: Any, args: argparse.Namespace, engine: str) -> None:
+    """The same at a planned failover with three writers, without and with a mirror of the binary log."""
+    from harness.aws import Rds
+    from harness.faults import wait_in_sync, wait_primary
+    from harness.mysql import MysqlDatabase
+
+    rds = Rds(region)
+    database = MysqlDatabase(region, rds.create("bench", Engine=engine, MultiAZ=True))
+
+    def change(_: int) -> None:
+        standby = wait_in_sync(region, "bench")[1]
+        rds.wait_available("bench")
+        rds.api.reboot_db_instance(DBInstanceIdentifier="bench", ForceFailover=True)
+        wait_primary(region, "bench", standby)
+        wait_in_sync(region, "bench")
+
+    under_load(lambda: database, engine, "planned failover", args.runs, change)
+    database.ask("call mysql.rds_set_configuration('binlog retention hours', 24)")
+    under_load(lambda: database, engine, "planned failover with a mirror", args.runs, change)
 
 
 def classes(region: Any, args: argparse.Namespace, engine: str) -> None:
