@@ -187,6 +187,27 @@ def test_a_standby_that_crashes_during_its_promotion_applies_what_it_has_acknowl
     faults.wait_in_sync(region, NAME, WITHIN_S)
 
 
+def test_foreign_keys_cascade_alike_in_every_copy(region, rds, engine, orders):
+    read = "select id from line order by id"
+    faults.wait_in_sync(region, NAME, WITHIN_S)
+    wait_restorable(rds, NAME)
+    before = rds.events(NAME)
+    orders.ask("create table basket (id int primary key, n int)")
+    orders.ask("create table line (id int primary key, foreign key (id) references basket (id) on delete cascade)")
+    orders.ask("insert into basket values (1, 0), (2, 0), (3, 0)")
+    orders.ask("insert into line select id from basket")
+    orders.ask("replace into basket values (1, 1)")
+    orders.ask("delete basket, line from basket straight_join line on line.id = basket.id where basket.id = 2")
+    assert orders.ask(read) == [(3,)]
+    assert restore(rds, orders, "copy").ask(read) == [(3,)]
+    rds.delete("copy")
+    fail_over(region, rds, orders)
+    assert orders.ask(read) == [(3,)]
+    assert not [event for event in rds.events(NAME)[len(before) :] if "could not apply" in event]
+    assert ("that a cascade has deleted" in region.log_tail(10_000)) == (engine == "mysql")
+    orders.ask("drop table line, basket")
+
+
 @mariadb_only
 def test_users_are_told_of_statements_after_which_copies_differ(rds, orders):
     def told(part):

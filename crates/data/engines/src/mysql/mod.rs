@@ -72,7 +72,7 @@ pub use events::note_disabled_events;
 pub use external::keep_external_source;
 pub use flavour::Flavour;
 pub use follow::{
-    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state,
+    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, keep_applying,
     resume_receiving, stand_alone,
 };
 pub use install::{MysqlInstall, MysqlVersion, find_mysql};

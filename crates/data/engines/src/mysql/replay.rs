@@ -12,7 +12,7 @@ use super::binlog::ONE_SEQUENCE;
 use super::config::{MysqlConfig, MysqlRole, Pair};
 use super::events::wake_events;
 use super::flavour::Flavour;
-use super::follow::{sequence, text};
+use super::follow::{pass_cascade, sequence, text};
 use super::gtid_set::GtidSet;
 use super::install::MysqlVersion;
 use super::relay::{BinlogLeg, Relay, Until};
@@ -182,6 +182,9 @@ async fn has_applied(
     let status = server.ask_within(START_MAX, DOING, channel.status).await?;
     let get = |column| text(&status, column).unwrap_or_default();
     if get(channel.running) != "Yes" {
+        if pass_cascade(server, channel.start).await? {
+            return Ok(false);
+        }
         let why = format!("error {}: {}", get("Last_SQL_Errno"), get("Last_SQL_Error"));
         return Err(EngineError::Replay { why });
     }

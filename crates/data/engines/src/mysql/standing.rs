@@ -92,6 +92,8 @@ const DEFAULTS: Settings = &[
 const DEFAULTS_OF_MYSQL: Settings = &[
     // Clients load files of their own, as in MariaDB.
     ("local_infile", "ON"),
+    // As before 9.6. Otherwise 9.7 does not cascade the deletion in a REPLACE while its followers do, and so they lose rows.
+    ("loose_innodb_native_foreign_keys", "ON"),
     // As at AWS. MySQL's own default takes some 200 MB.
     ("performance_schema", "OFF"),
 ];

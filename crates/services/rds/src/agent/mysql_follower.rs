@@ -8,8 +8,8 @@ use quorate_control::Progress;
 use quorate_engines::EngineError;
 use quorate_engines::mysql::{
     FollowState, RunningMysql, Source, Trouble, UNREPEATABLE, apply_received, apply_rest,
-    differs_from_source, follow, follow_state, keep_configuration, keep_logs, keep_own_accounts,
-    resume_receiving, stand_alone, undo_unanswered,
+    differs_from_source, follow, follow_state, keep_applying, keep_configuration, keep_logs,
+    keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
 };
 use quorate_engines::postgres::{MemberMarker, MemberRole, StopMode};
 
@@ -72,7 +72,7 @@ impl Member {
                 return Ok(Progress::Steady);
             }
         }
-        let state = follow_state(server).await?;
+        let state = keep_applying(server).await?;
         let streaming = state.is_some_and(|state| state.streaming);
         self.storage_full = if is_replica {
             has_no_room(&self.paths.data())

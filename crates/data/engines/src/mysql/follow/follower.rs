@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use mysql_async::Row;
 
+use super::cascades::pass_cascade;
 use super::{mariadb, mysql};
 use crate::error::EngineError;
 use crate::mysql::REPLICATION_USER;
@@ -95,6 +96,22 @@ pub async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> 
         Flavour::Mariadb => mariadb::apply_received(server).await,
         Flavour::Mysql => mysql::apply_received(server).await,
     }
+}
+
+/// As [`follow_state`], but an applier that has stopped though its data is right goes on.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn keep_applying(server: &RunningMysql) -> Result<Option<FollowState>, EngineError> {
+    let Some(mut state) = follow_state(server).await? else {
+        return Ok(None);
+    };
+    if matches!(state.trouble, Some(Trouble::Applying(_)))
+        && pass_cascade(server, mysql::START_APPLIER).await?
+    {
+        state.trouble = None;
+    }
+    Ok(Some(state))
 }
 
 /// Starts a follower's receiver again, which some errors end for good. Does nothing while it runs or reconnects.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use mysql_async::prelude::Queryable;
 use mysql_async::{ClientIdentity, Conn, OptsBuilder, Row, SslOpts};
 
+use super::cascades::pass_cascade;
 use super::follower::{APPLYING, FollowState, Source, Trouble, text};
 use crate::error::EngineError;
 use crate::folder::TlsFiles;
@@ -20,6 +21,7 @@ use crate::process::millis;
 
 /// How long the source may take to tell what it has.
 const ASK_MAX: Duration = Duration::from_secs(5);
+pub(super) const START_APPLIER: &str = "START REPLICA SQL_THREAD";
 const FOLLOWING: &str = "follow the writer";
 /// What a follower is told that asks for what its source does not have, by MariaDB's number and by MySQL's newer one.
 const NOT_THERE: u32 = 1236;
@@ -107,12 +109,15 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         server.run(APPLYING, "STOP REPLICA IO_THREAD").await?;
         return Ok(false);
     }
-    if status.errno("Last_SQL_Errno").is_some() || status.has_applied(server).await? {
+    if status.errno("Last_SQL_Errno").is_some() {
+        return Ok(!pass_cascade(server, START_APPLIER).await?);
+    }
+    if status.has_applied(server).await? {
         return Ok(true);
     }
     if status.get("Replica_SQL_Running") != "Yes" {
         tracing::info!("a follower applies its relay log");
-        server.run(APPLYING, "START REPLICA SQL_THREAD").await?;
+        server.run(APPLYING, START_APPLIER).await?;
     }
     Ok(false)
 }

@@ -16,7 +16,7 @@ use quorate_engines::EngineError;
 use quorate_engines::mysql::{
     AuroraFacts, Bootstrap, ExitKind, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths,
     MysqlRole, MysqlServer, MysqlUpgrade, Pair, PasswordHash, REPLICATION_USER, RunningMysql,
-    Source, bootstrap, follow, follow_state, install_in_place, server_id, set_master_password,
+    Source, bootstrap, follow, install_in_place, keep_applying, server_id, set_master_password,
 };
 use quorate_engines::postgres::MemberPaths;
 use quorate_rds::agent::{StepError, admin_password};
@@ -211,7 +211,7 @@ pub(super) async fn keep_source(
 }
 
 pub(super) async fn following(server: &ClusterMysql) -> Result<Following, EngineError> {
-    let state = follow_state(&server.running).await?;
+    let state = keep_applying(&server.running).await?;
     let now = Instant::now();
     let mut followed = server.followed.lock().expect("no holder panics");
     let Some(state) = state else {
