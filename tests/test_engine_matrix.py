@@ -137,8 +137,10 @@ def test_a_moment_is_restored(site):
     rds.wait("shop", lambda found: found.get("LatestRestorableTime"), "there is a base")
     site.shop.ask("create table moments (n int primary key)")
     if isinstance(site.shop, MysqlDatabase):
-        # The replay then has to go from one file to the next.
+        # The replay then has to go from one file to the next, which begins with a change outside InnoDB.
+        site.shop.ask("create table plain (n int) engine = MyISAM")
         site.shop.ask("flush binary logs")
+        site.shop.ask("insert into plain values (1)")
     site.shop.ask("insert into moments values (1)")
     # Binary logs have whole seconds: the moment has one to itself.
     second = datetime.timedelta(seconds=1)

@@ -62,6 +62,20 @@ pub(super) fn mark_as_closed(head: &mut [u8]) {
     }
 }
 
+/// The event with which a source begins its stream: it names the file that follows.
+pub(super) fn start_of_stream() -> Vec<u8> {
+    const ARTIFICIAL: u8 = 0x20;
+    const BODY: &[u8] = b"\x04\0\0\0\0\0\0\0binlog.000001";
+    const BYTES: usize = HEADER_BYTES + BODY.len() + 4;
+    let mut event = vec![0; HEADER_BYTES];
+    // Its kind, the id of any other server, and its length.
+    (event[4], event[5], event[9]) = (ROTATE, 1, BYTES.to_le_bytes()[0]);
+    event[FLAGS_AT] = ARTIFICIAL;
+    event.extend(BODY);
+    event.extend(crc32fast::hash(&event).to_le_bytes());
+    event
+}
+
 /// The transactions that were logged before a file.
 pub(super) fn previous(path: &Path) -> io::Result<GtidSet> {
     let mut log = LogReader::open(path)?;

@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 
 use quorate_base::UnixMillis;
 
-use super::binlog::{Event, LogReader, MAGIC, ONE_SEQUENCE, Transaction, previous};
+use super::binlog::{
+    Event, LogReader, MAGIC, ONE_SEQUENCE, Transaction, previous, start_of_stream,
+};
 use super::event_orders::EventOrders;
 use super::gtid_set::GtidSet;
 
@@ -152,6 +154,10 @@ impl Relay {
                     } else if is_wanted && (is_late || self.seen.as_ref().is_some_and(lacks)) {
                         break Left::AtMoment;
                     } else if is_wanted {
+                        if !has_any && begun.server != ONE_SEQUENCE {
+                            // Without it MySQL 8.4 removes a last file that begins with a change outside InnoDB, as if torn.
+                            out.write_all(&start_of_stream())?;
+                        }
                         self.count(&begun);
                         has_any = true;
                         log.copy_event(&mut out)?;

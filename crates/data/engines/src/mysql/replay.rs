@@ -3,6 +3,7 @@
 //! The server's own applier does it, from relay logs, as on a follower. A client that is fed the log as text cannot: it splits
 //! transactions, stops at statements that failed halfway on the source, and has a limit of size.
 
+use std::fs;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
@@ -158,13 +159,24 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
             .await?;
     }
     let (change, first, changed) = (channel.change, &relay.files[0], channel.changed);
+    let data = server.paths().data();
+    let sizes = || -> Vec<_> {
+        let size = |name| fs::metadata(data.join(name)).ok().map(|file| file.len());
+        relay.files.iter().map(size).collect()
+    };
+    let written = sizes();
     for sql in [
         "SET GLOBAL sync_binlog = 0, GLOBAL innodb_flush_log_at_trx_commit = 0",
         &format!("{change} RELAY_LOG_FILE = '{first}', RELAY_LOG_POS = 4 {changed}"),
-        channel.start,
     ] {
         server.run(DOING, sql).await?;
     }
+    // MySQL cuts off what it takes for torn, and its applier would then wait for ever.
+    if sizes().iter().zip(&written).any(|(now, then)| now < then) {
+        let why = String::from("the server has discarded a part of it");
+        return Err(EngineError::Replay { why });
+    }
+    server.run(DOING, channel.start).await?;
     while !has_applied(server, &channel, relay).await? {
         tokio::time::sleep(LOOK_EVERY).await;
     }
