@@ -200,6 +200,17 @@ impl LogReader {
         Ok(statement(self.body()?))
     }
 
+    /// Whether the present event of a relay log says that its source goes on in the file `name`, or in another. None for other events.
+    pub(super) fn turns_to(&mut self, name: &str) -> io::Result<Option<bool>> {
+        if self.read.get(4) != Some(&ROTATE) {
+            return Ok(None);
+        }
+        // A position comes before the name, and a checksum may follow. Relay logs name each other in the same way.
+        let named = self.body()?.0.get(8..).unwrap_or_default();
+        let is_of_source = named.starts_with(b"binlog.");
+        Ok(is_of_source.then(|| named.starts_with(name.as_bytes())))
+    }
+
     /// The database and the table whose rows follow, where the present event names them.
     pub(super) fn mapped_table(&mut self) -> io::Result<Option<(String, String)>> {
         if self.read.get(4) != Some(&TABLE_MAP) {

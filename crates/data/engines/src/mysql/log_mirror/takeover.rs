@@ -63,7 +63,7 @@ impl LogMirror {
         }
         file.set_len(log.position())?;
         if !has.covers(applied) {
-            append_received(&file, data, has, applied)?;
+            append_received((&last.name, &file), data, has, applied)?;
         }
         file.sync_all()?;
         Ok(WholeMirror {
@@ -76,7 +76,7 @@ impl LogMirror {
 /// Appends the applied transactions that the mirror lacks. The relay log has their events as the primary wrote them, but not the
 /// head of a new file.
 fn append_received(
-    file: &File,
+    (mirrored, file): (&str, &File),
     data: &Path,
     mut has: GtidSet,
     applied: &GtidSet,
@@ -85,6 +85,8 @@ fn append_received(
     let (mut end, mut to) = (file.metadata()?.len(), BufWriter::new(file));
     // The transaction whose events are being appended.
     let mut taken = None;
+    // After an empty file, positions in the next one would fit too.
+    let mut is_same_file = true;
     for name in listed(&data.join("relay.index"))? {
         let mut log = match LogReader::open(&data.join(name)) {
             // The server has just removed it, or has crashed before anything was in it.
@@ -108,11 +110,14 @@ fn append_received(
                     is_lacking
                 }
                 Event::Change => taken.is_some(),
-                Event::Note => log.was_logged_at(end) == Some(true),
+                Event::Note => {
+                    is_same_file = log.turns_to(mirrored)?.unwrap_or(is_same_file);
+                    is_same_file && log.was_logged_at(end) == Some(true)
+                }
                 Event::Format { .. } | Event::Previous(_) => false,
             };
             if is_lacking {
-                if log.was_logged_at(end) == Some(false) {
+                if !is_same_file || log.was_logged_at(end) == Some(false) {
                     return Err(apart());
                 }
                 end += log.event_bytes();

@@ -14,6 +14,7 @@ use crate::mysql::binlog::{
 use crate::mysql::gtid_set::GtidSet;
 
 const IN_USE: u8 = 1;
+const ROTATE: u8 = 4;
 
 /// A file of the primary's log, and where each of its transactions begins.
 struct Log {
@@ -148,7 +149,10 @@ async fn a_mirror_that_could_mislead_a_reader_is_not_used() {
         &first.bytes[first.begins[2]..],
     ]
     .concat();
+    let turn = event(ROTATE, 0, 0, b"\x04\0\0\0\0\0\0\0binlog.2");
+    let elsewhere = [&turn, rest].concat();
     for (case, relayed, own_flags) in [
+        ("the positions are another file's", &elsewhere[..], 0),
         (
             "the relay log begins later",
             &first.bytes[first.begins[2]..],
