@@ -87,6 +87,9 @@ def test_a_later_snapshot_stores_what_changed_and_outlives_the_one_that_it_share
     def stored():
         return sum(path.stat().st_size for path in files_below(region.data / "archive/rds/snapshot"))
 
+    if program == "postgres":
+        # Autovacuum would otherwise mark every page, perhaps between the two snapshots.
+        database.ask("vacuum (freeze, analyze) noise")
     # An engine may write its pages only when it stops.
     rds.api.reboot_db_instance(DBInstanceIdentifier="shop")
     rds.wait_available("shop")
