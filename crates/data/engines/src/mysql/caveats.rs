@@ -9,7 +9,7 @@ use super::running::RunningMysql;
 use super::words::Words;
 use crate::error::EngineError;
 
-/// What MariaDB logs in place of a `CREATE OR REPLACE TABLE` that has dropped the old table and then failed.
+/// The comment on the `DROP` that MariaDB logs when a `CREATE OR REPLACE TABLE` drops the old table and then fails.
 const FAILED_REPLACEMENT: &[u8] = b"/* Generated to handle failed CREATE OR REPLACE */";
 /// The routines whose definer lacks a right to them. An applier would have granted it.
 const UNGRANTED: &str = "SELECT 1 FROM mysql.proc p JOIN mysql.user u ON CONCAT(u.User, '@', u.Host) = BINARY p.definer \
@@ -55,7 +55,7 @@ impl fmt::Display for Caveat {
     }
 }
 
-/// What a server that leads has logged of these since the last call.
+/// The caveats of the statements that a primary has logged since the last call.
 ///
 /// # Errors
 /// [`EngineError::Io`], [`EngineError::Mysql`], [`EngineError::Timeout`].

@@ -31,7 +31,7 @@ const SIZES_METHOD: &str = "rds.binlog-sizes";
 const RANGE_METHOD: &str = "rds.binlog-range";
 const PULL_EVERY: Duration = Duration::from_millis(500);
 const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// What a mirror leaves of the disk for the standby's data.
+/// The free disk space that a mirror leaves for the standby's data.
 const ROOM_BYTES_MIN: u64 = 512 << 20;
 
 /// The primary whose log is asked for.
@@ -42,7 +42,7 @@ struct Primary {
     epoch: Epoch,
 }
 
-/// What a member does about a mirror.
+/// The tasks that fill or remove a member's mirror.
 #[derive(Default)]
 pub(crate) struct Mirroring {
     pull: Option<Pull>,

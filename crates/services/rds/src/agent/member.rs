@@ -47,7 +47,7 @@ pub(crate) struct Engine {
     pub(crate) reads_only: bool,
     /// Whom a MariaDB was told to follow.
     pub(crate) follows: Option<Source>,
-    /// What its users were told of their copies since it started.
+    /// The caveats that were reported in events since it started.
     pub(crate) caveats: BTreeSet<Caveat>,
     pub(crate) archiving: Option<Archiving>,
     pub(crate) summing: Option<Summing>,

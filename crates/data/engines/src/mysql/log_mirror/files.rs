@@ -1,4 +1,4 @@
-//! What a primary tells of its log files, and how a standby stores them.
+//! Lists and reads the log files on a primary, and stores them on its standby.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
