@@ -99,7 +99,7 @@ def until_settled(region, cluster):
         seen.append(stored_bytes(region, cluster))
         last = seen[-8:]
         # Engines always write a little.
-        return len(last) == 8 and last[-1] > 6 * BULK_BYTES and max(last) - min(last) < BULK_BYTES // 8
+        return len(last) == 8 and last[-1] > 3 * BULK_BYTES and max(last) - min(last) < BULK_BYTES // 8
 
     until(still, BACK_S, "what the source takes stays as it is", pause=0.5)
 

@@ -20,12 +20,11 @@ CHANGES = "select data from pg_logical_slot_peek_changes('changes', null, null) 
 pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
 
 
-OVERLAY_BYTES = 64 << 20
 
 
 @pytest.fixture(scope="module")
 def region(make_region):
-    region = make_region(aurora_overlay_bytes=OVERLAY_BYTES)
+    region = make_region()
     region.start()
     return region
 
@@ -170,19 +169,6 @@ def test_a_clone_has_no_slots_of_its_sources_followers(clusters, cluster):
     assert clone.one("select count(*) from pg_replication_slots") == 0
     ask_as_admin(cluster, f"select pg_drop_replication_slot('{SLOT}')")
     clusters.delete("unfollowed")
-
-
-def test_a_reader_whose_own_pages_take_much_room_begins_again(clusters, cluster, reader):
-    clusters.wait_running(NAME)
-    started = "select pg_postmaster_start_time()::text"
-    before = reader.one(started)
-    cluster.ask("create table filling (n bigint, body text); alter table filling alter body set storage external")
-    # What the reader receives of the log is among its own pages.
-    for _ in range(12):
-        cluster.ask("insert into filling select n, repeat(md5(n::text), 250) from generate_series(1, 1000) n")
-    rows = cluster.one("select count(*) from filling")
-    until(lambda: reader.one(started) != before, 60, "the reader began again", quiet=(psycopg.Error,))
-    reader.wait("select count(*) from filling", rows, within=60)
 
 
 def test_an_instance_starts_without_the_parameter_that_its_engine_refuses(clusters, cluster):

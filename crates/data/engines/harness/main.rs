@@ -61,6 +61,7 @@ async fn node(args: Vec<OsString>) -> Result<(), Box<dyn std::error::Error>> {
         upstream: None,
         synchronous_standby: None,
         full_page_writes: true,
+        shares_files: false,
         waits_for_upstream: false,
     };
     let server = PostgresServer::new(host, paths, Limits::default());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::allocate::Run;
 use crate::rows::RowId;
 
 /// Blocks in a row that lie in pages in a row.
@@ -10,6 +11,15 @@ pub(crate) struct Extent {
     pub(crate) page: u64,
     pub(crate) len: u64,
     pub(crate) row: RowId,
+}
+
+impl Extent {
+    pub(crate) fn run(self) -> Run {
+        Run {
+            start: self.page,
+            len: self.len,
+        }
+    }
 }
 
 /// A file's extents by their first block. They do not overlap.

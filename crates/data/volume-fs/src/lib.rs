@@ -18,12 +18,15 @@ mod check;
 mod error;
 mod extents;
 mod filesystem;
+mod follower;
 pub mod fuse;
 pub mod hold;
 mod inode;
 mod load;
 mod mapping;
 mod overlay;
+mod own_pages;
+mod page_map;
 mod records;
 mod rows;
 mod state;
@@ -35,5 +38,7 @@ pub use error::FsError;
 pub use filesystem::{
     AllocateHow, FileSystem, Listed, Owner, RenameHow, Seek, SetAttributes, Statistics,
 };
+pub use follower::{FileKind, FollowError, Follower, Sharing};
 pub use inode::{Attributes, Ino};
 pub use overlay::Overlay;
+pub use own_pages::Stamp;

@@ -19,7 +19,7 @@ use crate::unit::Unit;
 /// Pages that are read at once.
 const BATCH_PAGES: usize = 256;
 
-fn empty(pages: &dyn Pages, runs: Vec<Run>) -> State {
+pub(crate) fn empty(pages: &dyn Pages, runs: Vec<Run>) -> State {
     State {
         page_bytes: pages.page_bytes() as u64,
         inodes: HashMap::new(),

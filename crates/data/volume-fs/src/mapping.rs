@@ -114,7 +114,13 @@ impl State {
     }
 
     /// Maps blocks that have no pages to these ones.
-    fn map_run(&mut self, unit: &mut Unit, ino: u64, block: u64, run: Run) -> Result<(), FsError> {
+    pub(crate) fn map_run(
+        &mut self,
+        unit: &mut Unit,
+        ino: u64,
+        block: u64,
+        run: Run,
+    ) -> Result<(), FsError> {
         let extents = &mut self.inode_mut(ino)?.extents;
         if let Some((first, mut extent)) = extents.at_or_before(block)
             && first + extent.len == block
@@ -290,7 +296,7 @@ impl State {
     }
 }
 
-fn orphan() -> InodeRow {
+pub(crate) fn orphan() -> InodeRow {
     InodeRow {
         ino: 0,
         mode: ORPHAN_MODE,

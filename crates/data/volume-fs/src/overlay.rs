@@ -1,35 +1,64 @@
-//! A reader's own changes over a view that it may not change: changed pages lie in a local file.
+//! A reader's own changes over a view that it may not change.
 //!
-//! Nothing of it outlives the mount: the file is made anew each time, and a sync has nothing to do.
+//! A page is the reader's own, or else a page of the first base that maps it, or else zeros. `follower` changes the bases.
+//! After a handover the only base is the volume. Writes then go through to it, and the own pages are those that it still lacks.
 
-use std::collections::HashMap;
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{Lsn, PageId};
 use quorate_volume::{Content, PageWrite, Pages, PagesError, Point};
 
+use crate::allocate::Run;
+use crate::own_pages::OwnPages;
+use crate::page_map::PageMap;
+use crate::unit::{Unit, zeros};
+
+/// Own pages that go into the volume as one unit.
+const DRAINED_PAGES: usize = 32;
+
 /// Pages of a base, with changes that lie in a local file.
 pub struct Overlay {
-    base: Arc<dyn Pages>,
-    file: File,
-    changed: RwLock<Changed>,
-    bytes: AtomicU64,
+    page_bytes: usize,
+    pages_max: u64,
+    bytes_used: Arc<AtomicU64>,
+    layers: RwLock<Layers>,
 }
 
-#[derive(Default)]
-struct Changed {
-    /// Where in the file a page lies, counted in pages; none when it reads as zeros.
-    places: HashMap<PageId, Option<u64>>,
-    /// Places of pages that were discarded.
-    free: Vec<u64>,
-    end: u64,
-    last: u64,
+pub(crate) struct Layers {
+    pub(crate) own: OwnPages,
+    pub(crate) bases: Vec<Base>,
+    /// Set by a handover.
+    pub(crate) checkpoint: Option<Checkpoint>,
+}
+
+pub(crate) struct Base {
+    pub(crate) pages: Arc<dyn Pages>,
+    pub(crate) map: PageMap,
+}
+
+/// The bytes that say where the engine's recovery starts. They must not change before the volume has all own pages.
+pub(crate) struct Checkpoint {
+    pub(crate) page: PageId,
+    pub(crate) bytes: Range<usize>,
+}
+
+impl Base {
+    /// Every page under its own number.
+    pub(crate) fn whole(pages: Arc<dyn Pages>) -> Base {
+        let map = PageMap::from_iter([(
+            0,
+            Run {
+                start: 0,
+                len: pages.pages_max(),
+            },
+        )]);
+        Base { pages, map }
+    }
 }
 
 impl Overlay {
@@ -38,85 +67,147 @@ impl Overlay {
     /// # Errors
     /// When the file cannot be made.
     pub fn new(base: Arc<dyn Pages>, path: &Path) -> io::Result<Overlay> {
-        let mut options = File::options();
-        options.read(true).write(true).create(true).truncate(true);
+        let own = OwnPages::create(path, base.page_bytes())?;
         Ok(Overlay {
-            base,
-            file: options.open(path)?,
-            changed: RwLock::default(),
-            bytes: AtomicU64::new(0),
+            bytes_used: own.bytes_used.clone(),
+            page_bytes: base.page_bytes(),
+            pages_max: base.pages_max(),
+            layers: RwLock::new(Layers {
+                own,
+                bases: vec![Base::whole(base)],
+                checkpoint: None,
+            }),
         })
     }
 
-    /// Bytes that the local file takes.
+    /// Bytes of the reader's own pages.
     #[must_use]
     pub fn bytes_used(&self) -> u64 {
-        self.bytes.load(Ordering::Relaxed)
+        self.bytes_used.load(Ordering::Relaxed)
     }
 
-    fn read_place(&self, place: u64) -> Result<BytesMut, PagesError> {
-        let mut page = BytesMut::zeroed(self.page_bytes());
-        let offset = place * self.page_bytes() as u64;
-        self.file
-            .read_exact_at(&mut page, offset)
-            .map_err(|error| PagesError::Unavailable(format!("overlay: {error}")))?;
-        Ok(page)
+    pub(crate) fn layers(&self) -> RwLockReadGuard<'_, Layers> {
+        self.layers.read().expect("no write panics half done")
     }
 
-    fn apply(&self, changed: &mut Changed, write: PageWrite) -> Result<(), PagesError> {
-        let page_bytes = self.page_bytes() as u64;
-        if write.page.0 >= self.pages_max() {
-            return Err(PagesError::BeyondEnd(write.page));
+    pub(crate) fn layers_mut(&self) -> RwLockWriteGuard<'_, Layers> {
+        self.layers.write().expect("no write panics half done")
+    }
+
+    /// Gives the disk back the room of pages that were dropped.
+    pub(crate) fn shrink(&self) -> Result<(), PagesError> {
+        let mut next = Some(0);
+        while let Some(from) = next {
+            next = self.layers().own.punch(from)?;
         }
-        let place = changed.places.get(&write.page).copied();
-        let (offset, data) = match write.content {
-            Content::Discard => {
-                changed.free.extend(place.flatten());
-                changed.places.insert(write.page, None);
-                return Ok(());
+        Ok(())
+    }
+}
+
+impl Layers {
+    /// The base that has a page, and its number there.
+    fn locate(&self, page: PageId) -> Option<(usize, PageId)> {
+        let mut bases = self.bases.iter().enumerate();
+        bases.find_map(|(index, base)| Some((index, PageId(base.map.get(page.0)?))))
+    }
+
+    fn read(&self, page: PageId) -> Result<Bytes, PagesError> {
+        match (self.own.read(page.0)?, self.locate(page)) {
+            (Some(own), _) => Ok(own),
+            (None, Some((base, page))) => self.bases[base].pages.read(page),
+            (None, None) => Ok(zeros(self.bases[0].pages.page_bytes())),
+        }
+    }
+
+    /// The whole page as this write would leave it.
+    fn after(&self, write: &PageWrite) -> Result<Bytes, PagesError> {
+        let page_bytes = self.bases[0].pages.page_bytes();
+        Ok(match &write.content {
+            Content::Discard => zeros(page_bytes),
+            Content::Bytes { data, .. } if data.len() == page_bytes => data.clone(),
+            Content::Bytes { offset, data } => {
+                let mut page = BytesMut::from(self.read(write.page)?);
+                page[*offset..offset + data.len()].copy_from_slice(data);
+                page.freeze()
             }
-            Content::Bytes { offset, data } => (offset, data),
-        };
-        if let Some(Some(place)) = place {
-            return self.put(place * page_bytes + offset as u64, &data);
+        })
+    }
+
+    fn write_own(&mut self, write: &PageWrite) -> Result<(), PagesError> {
+        let page = write.page.0;
+        match &write.content {
+            Content::Discard => self.own.discard(page),
+            Content::Bytes { offset, data } if self.own.place_of(page).is_some() => {
+                self.own.write(page, *offset, data)?
+            }
+            Content::Bytes { .. } => self.own.write(page, 0, &self.after(write)?)?,
         }
-        let whole = if data.len() as u64 == page_bytes {
-            data
-        } else {
-            let mut page = match place {
-                Some(_) => BytesMut::zeroed(self.page_bytes()),
-                None => BytesMut::from(self.base.read(write.page)?),
-            };
-            page[offset..offset + data.len()].copy_from_slice(&data);
-            page.freeze()
-        };
-        let place = changed.free.pop().unwrap_or(changed.end);
-        self.put(place * page_bytes, &whole)?;
-        changed.end = changed.end.max(place + 1);
-        changed.places.insert(write.page, Some(place));
-        self.bytes
-            .store(changed.end * page_bytes, Ordering::Relaxed);
         Ok(())
     }
 
-    fn put(&self, at: u64, data: &[u8]) -> Result<(), PagesError> {
-        let failed = |error: io::Error| match error.kind() {
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-                PagesError::NoSpace(format!("overlay: {error}"))
-            }
-            _ => PagesError::Unavailable(format!("overlay: {error}")),
+    fn write_through(&mut self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
+        if self.moves_checkpoint(&writes)? {
+            while self.drain(Point::Inside)?.is_some() {}
+        }
+        let touched: Vec<u64> = writes.iter().map(|write| write.page.0).collect();
+        self.write_after_own(&touched, writes, point)
+    }
+
+    fn moves_checkpoint(&self, writes: &[PageWrite]) -> Result<bool, PagesError> {
+        let Some(Checkpoint { page, bytes }) = &self.checkpoint else {
+            return Ok(false);
         };
-        self.file.write_all_at(data, at).map_err(failed)
+        for write in writes.iter().filter(|write| write.page == *page) {
+            if self.after(write)?[bytes.clone()] != self.read(*page)?[bytes.clone()] {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Writes some own pages into the volume; none if there is none left.
+    pub(crate) fn drain(&mut self, point: Point) -> Result<Option<Lsn>, PagesError> {
+        let pages: Vec<u64> = self.own.pages.keys().copied().take(DRAINED_PAGES).collect();
+        if pages.is_empty() {
+            return Ok(None);
+        }
+        self.write_after_own(&pages, Vec::new(), point).map(Some)
+    }
+
+    /// Writes one unit into the volume: the own ones among `pages`, then `writes`.
+    fn write_after_own(
+        &mut self,
+        pages: &[u64],
+        writes: Vec<PageWrite>,
+        point: Point,
+    ) -> Result<Lsn, PagesError> {
+        let mut unit = Unit::default();
+        for page in pages {
+            if let Some(bytes) = self.own.read(*page)? {
+                unit.bytes(*page, 0, bytes);
+            }
+        }
+        let (mut all, _) = unit.finish();
+        all.extend(writes);
+        let lsn = self.bases[0].pages.write(all, point)?;
+        pages.iter().for_each(|page| self.own.forget(*page));
+        Ok(lsn)
+    }
+
+    fn volume(&self) -> Option<Arc<dyn Pages>> {
+        self.checkpoint
+            .as_ref()
+            .map(|_| self.bases[0].pages.clone())
     }
 }
 
 impl Pages for Overlay {
     fn page_bytes(&self) -> usize {
-        self.base.page_bytes()
+        self.page_bytes
     }
 
     fn pages_max(&self) -> u64 {
-        self.base.pages_max()
+        self.pages_max
     }
 
     fn read(&self, page: PageId) -> Result<Bytes, PagesError> {
@@ -125,38 +216,49 @@ impl Pages for Overlay {
     }
 
     fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
-        let mut found = vec![Bytes::new(); pages.len()];
-        let mut of_base = Vec::new();
-        {
-            let changed = self.changed.read().expect("no write panics half done");
-            for (at, page) in pages.iter().enumerate() {
-                match changed.places.get(page) {
-                    Some(Some(place)) => found[at] = self.read_place(*place)?.freeze(),
-                    Some(None) => found[at] = Bytes::from(vec![0; self.page_bytes()]),
-                    None => of_base.push(at),
-                }
+        let mut found = vec![zeros(self.page_bytes); pages.len()];
+        let layers = self.layers();
+        let of_base = |base: &Base| (base.pages.clone(), Vec::new(), Vec::new());
+        let mut asked: Vec<_> = layers.bases.iter().map(of_base).collect();
+        for (at, page) in pages.iter().enumerate() {
+            if let Some(own) = layers.own.read(page.0)? {
+                found[at] = own;
+            } else if let Some((base, page)) = layers.locate(*page) {
+                asked[base].1.push(at);
+                asked[base].2.push(page);
             }
         }
-        if !of_base.is_empty() {
-            let ids: Vec<PageId> = of_base.iter().map(|at| pages[*at]).collect();
-            for (at, page) in of_base.into_iter().zip(self.base.read_many(&ids)?) {
+        drop(layers);
+        for (base, places, ids) in asked.into_iter().filter(|(_, _, ids)| !ids.is_empty()) {
+            for (at, page) in places.into_iter().zip(base.read_many(&ids)?) {
                 found[at] = page;
             }
         }
         Ok(found)
     }
 
-    fn write(&self, writes: Vec<PageWrite>, _: Point) -> Result<Lsn, PagesError> {
-        let mut changed = self.changed.write().expect("no write panics half done");
-        for write in writes {
-            self.apply(&mut changed, write)?;
+    /// Before a handover it returns LSN 0, for which no sync waits.
+    fn write(&self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
+        if let Some(beyond) = writes.iter().find(|write| write.page.0 >= self.pages_max) {
+            return Err(PagesError::BeyondEnd(beyond.page));
         }
-        changed.last += 1;
-        Ok(Lsn(changed.last))
+        let mut layers = self.layers_mut();
+        match layers.volume() {
+            None => writes
+                .iter()
+                .try_for_each(|write| layers.write_own(write))
+                .map(|()| Lsn(0)),
+            Some(volume) if layers.own.pages.is_empty() => {
+                drop(layers);
+                volume.write(writes, point)
+            }
+            Some(_) => layers.write_through(writes, point),
+        }
     }
 
-    fn sync(&self, _: Lsn) -> Result<(), PagesError> {
-        Ok(())
+    fn sync(&self, lsn: Lsn) -> Result<(), PagesError> {
+        let volume = self.layers().volume();
+        volume.map_or(Ok(()), |volume| volume.sync(lsn))
     }
 }
 

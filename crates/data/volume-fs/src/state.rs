@@ -171,6 +171,14 @@ impl State {
         Ok(folder.entries.get(name).copied())
     }
 
+    /// The inode at a path below the root. Links are not followed.
+    pub(crate) fn find(&self, path: &str) -> Option<u64> {
+        let step = |folder, name: &str| Some(self.entry(folder, name.as_bytes()).ok()??.ino);
+        path.split('/')
+            .filter(|name| !name.is_empty())
+            .try_fold(crate::inode::ROOT, step)
+    }
+
     pub(crate) fn add_entry(
         &mut self,
         unit: &mut Unit,

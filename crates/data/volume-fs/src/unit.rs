@@ -1,5 +1,6 @@
 //! What one operation writes: data and metadata, added to the log together.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -73,6 +74,27 @@ impl Unit {
     /// Frees a row: the tags of all its slots become zero.
     pub(crate) fn row_freed(&mut self, row: RowId, slots: usize) {
         self.bytes(row.page, row.offset(), zeros((slots - 1) * SLOT_BYTES + 1));
+    }
+
+    /// One write of each whole page, as if all had been zeros. A volume need not fetch such pages first.
+    pub(crate) fn over_zeros(self, page_bytes: usize) -> Vec<PageWrite> {
+        let mut pages: BTreeMap<PageId, Vec<u8>> = BTreeMap::new();
+        for write in self.writes {
+            let page = pages
+                .entry(write.page)
+                .or_insert_with(|| vec![0; page_bytes]);
+            match write.content {
+                Content::Bytes { offset, data } => {
+                    page[offset..offset + data.len()].copy_from_slice(&data)
+                }
+                Content::Discard => page.fill(0),
+            }
+        }
+        let mut whole = Unit::default();
+        for (page, bytes) in pages {
+            whole.bytes(page.0, 0, bytes.into());
+        }
+        whole.writes
     }
 
     pub(crate) fn finish(self) -> (Vec<PageWrite>, Vec<u64>) {

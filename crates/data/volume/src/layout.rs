@@ -9,6 +9,9 @@ use quorate_base::NodeId;
 
 use crate::protocol::{GroupIndex, Membership, PageId, VolumeId, group_of};
 
+/// The newest format of records that this program reads. Format 2 adds compressed changes.
+pub const RECORD_FORMAT: u32 = 2;
+
 /// A volume's shape and its segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
@@ -18,6 +21,8 @@ pub struct Layout {
     pub page_bytes: u32,
     /// Pages of a protection group.
     pub pages_per_group: u64,
+    /// Whether records may be compressed: every node of the region reads format 2.
+    pub compresses: bool,
     /// The protection groups that exist, from 0 on without gaps.
     pub groups: BTreeMap<GroupIndex, GroupLayout>,
 }

@@ -41,6 +41,8 @@ pub struct View {
     renewing: AbortHandle,
     /// For whoever reads page by page; none: pages are read in bulk.
     memory: Option<Memory>,
+    /// Whether its hold ends with it, and does not wait to expire.
+    releases: bool,
 }
 
 /// What was read ahead. It is what it was at the view's LSN for ever.
@@ -157,6 +159,7 @@ impl View {
             finder,
             renewing: renewing.abort_handle(),
             memory: None,
+            releases: false,
         }
     }
 
@@ -167,6 +170,13 @@ impl View {
             cache: Mutex::new(PageCache::new(cache_bytes / self.reading.page_bytes())),
             ahead: ReadAhead::default(),
         });
+        self
+    }
+
+    /// Has segments drop the view's versions as soon as the view is dropped.
+    #[must_use]
+    pub fn released_on_drop(mut self) -> View {
+        self.releases = true;
         self
     }
 
@@ -291,6 +301,11 @@ impl View {
 impl Drop for View {
     fn drop(&mut self) {
         self.renewing.abort();
+        if self.releases {
+            let finder = self.finder.clone();
+            self.runtime
+                .spawn(async move { finder.hold(None, &BTreeSet::new()).await });
+        }
     }
 }
 

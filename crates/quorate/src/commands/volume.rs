@@ -211,12 +211,12 @@ fn show_group(group: &GroupStatus) {
         ));
     }
     let header = [
-        "SEGMENT", "ZONE", "NODE", "HEALTH", "SCL", "BEHIND", "BYTES", "REPAIR",
+        "SEGMENT", "ZONE", "NODE", "HEALTH", "SCL", "BEHIND", "BYTES", "REPAIR", "KEEPS",
     ];
     print_table(header, group.segments.iter().map(segment_row).collect());
 }
 
-fn segment_row(segment: &SegmentStatus) -> [String; 8] {
+fn segment_row(segment: &SegmentStatus) -> [String; 9] {
     let or_dash = |figure: Option<u64>| figure.map_or_else(|| String::from("-"), |f| f.to_string());
     [
         segment.copy.to_string(),
@@ -227,6 +227,11 @@ fn segment_row(segment: &SegmentStatus) -> [String; 8] {
         or_dash(segment.behind),
         or_dash(segment.bytes),
         segment.repair.map_or_else(|| String::from("-"), progress),
+        String::from(match segment.has_pages {
+            Some(true) => "log+pages",
+            Some(false) => "log",
+            None => "-",
+        }),
     ]
 }
 

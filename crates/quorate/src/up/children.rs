@@ -19,6 +19,7 @@ use quorate_installation::layout::Layout;
 use quorate_installation::processes::{
     engines_below, family, is_stopped, kill_family, mounts_below, runs, signal_family, wait_gone,
 };
+use quorate_volume_fs::fuse::take_away_below;
 
 use crate::shutdown::STOP_ENGINES;
 
@@ -235,12 +236,20 @@ impl Children {
                 bail!("processes of {node} are still there");
             }
         }
-        for (_, child) in chosen(&mut nodes, which)? {
+        for (node, child) in chosen(&mut nodes, which)? {
             if let Some(mut child) = child.take() {
                 child.wait().await?;
             }
+            self.remove_dead_mounts(node);
         }
         Ok(())
+    }
+
+    /// A mount whose process was killed would keep the data folder from being removed.
+    fn remove_dead_mounts(&self, node: &NodeId) {
+        if let Err(error) = take_away_below(&self.layout.node(node)) {
+            tracing::warn!(%node, %error, "dead mounts cannot be removed");
+        }
     }
 
     /// Starts those of the nodes that are down.
@@ -316,6 +325,7 @@ impl Children {
         if !wait_gone(&below) {
             tracing::warn!("processes of the nodes are still there");
         }
+        nodes.keys().for_each(|node| self.remove_dead_mounts(node));
     }
 }
 

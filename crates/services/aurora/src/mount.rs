@@ -27,6 +27,8 @@ pub struct MountSpec {
     pub mountpoint: PathBuf,
     /// Whom the root of the file system belongs to: user and group.
     pub owner: (u32, u32),
+    /// Bytes of pages that are kept in memory.
+    pub cache_bytes: usize,
     /// As what it is mounted.
     pub mode: MountMode,
 }
@@ -41,8 +43,6 @@ pub enum MountMode {
         epoch: VolumeEpoch,
         /// Whether what it holds is thrown away first: nothing in it was ever acknowledged.
         format: bool,
-        /// Bytes of pages that are kept in memory.
-        cache_bytes: usize,
     },
     /// As it is at the moment, with what is written kept beside it.
     Reader {
@@ -50,10 +50,10 @@ pub enum MountMode {
         view: u64,
         /// The file that takes what the reader writes itself.
         overlay: PathBuf,
-        /// Bytes of pages that are kept in memory after they were read ahead.
-        cache_bytes: usize,
         /// Whether there is no writer whose log has what follows, and the view has to have all that was acknowledged.
         alone: bool,
+        /// Whether it takes [`MountStep`]s: its engine keeps its files equal to the writer's, block by block.
+        follows: bool,
     },
 }
 
@@ -63,6 +63,26 @@ pub enum MountMode {
 pub enum MountOrder {
     /// Segments were added or replaced.
     Layout(Layout),
+    /// A step, answered by [`MountNews::Done`] with the same number.
+    Step(u64, MountStep),
+}
+
+/// A step of a reader's mount that follows the volume (`docs/design/aurora-readers.md`).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MountStep {
+    /// Open a view with all that was acknowledged.
+    OpenView(Layout),
+    /// Move onto that view. The engine has replayed all that it has.
+    MoveView,
+    /// Open the volume for writing at an epoch that the catalog handed out for this mount. The files stay the reader's.
+    Seal(VolumeEpoch, Layout),
+    /// Give the reader the rest of the sealed volume's log.
+    InheritLog,
+    /// Make the reader's files the volume's. The engine has replayed all of the log.
+    HandOver,
+    /// Serve the sealed volume's files in place of the reader's. No engine runs.
+    Remount,
 }
 
 /// A line from a mount process.
@@ -80,6 +100,8 @@ pub enum MountNews {
     Status(VolumeStatus),
     /// How large a reader's own pages have become, in bytes; now and then.
     Overlay(u64),
+    /// The result of the step with this number.
+    Done(u64, Result<(), String>),
     /// It is over: the process ends.
     Ended {
         /// Why.

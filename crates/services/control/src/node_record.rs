@@ -19,6 +19,9 @@ pub struct NodeRecord {
     pub started_at: UnixMillis,
     /// The version of its program.
     pub version: String,
+    /// The newest format of volumes' records that it reads; 0 from a program that knows only the first.
+    #[serde(default)]
+    pub volume_format: u32,
 }
 
 impl Record for NodeRecord {

@@ -371,6 +371,7 @@ async fn a_node_that_falls_silent_loses_its_session() {
     let world = World::start().await;
     let node: NodeId = world.map.region.zone('b').node(2);
     let record = NodeRecord {
+        volume_format: 0,
         address: "127.0.0.1:1".parse().unwrap(),
         voter: false,
         started_at: quorate_base::UnixMillis::now(),
@@ -457,6 +458,7 @@ async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
     let leader = world.leader().await;
     let dead = world.voters().swap_remove(leader);
     let record = NodeRecord {
+        volume_format: 0,
         address: dead.address,
         voter: true,
         started_at: quorate_base::UnixMillis::now(),

@@ -16,6 +16,7 @@ use super::conninfo::Upstream;
 use super::modules::Modules;
 use super::paths::MemberPaths;
 use super::preload::preloaded;
+use super::shared_standby::PAUSE_COMMAND;
 use super::token_users::token_rules;
 use super::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 use crate::account::EngineAccount;
@@ -77,6 +78,8 @@ pub struct PostgresConfig {
     pub synchronous_standby: Option<String>,
     /// Whether pages go to the log whole after each checkpoint. Off only where a crash cannot leave half a page behind.
     pub full_page_writes: bool,
+    /// Whether it is a standby whose files move forward with its primary's (`shared_standby`).
+    pub shares_files: bool,
 }
 
 impl PostgresConfig {
@@ -90,6 +93,7 @@ impl PostgresConfig {
         modules: &Modules,
     ) -> Result<String, EngineError> {
         let mut owned = self.owned(paths);
+        owned.extend(self.owned_while_sharing());
         if modules.in_order().next().is_some() {
             let mut asked = self.parameters.iter();
             let asked = asked.find(|(name, _)| name.eq_ignore_ascii_case(PRELOAD));
@@ -197,6 +201,23 @@ impl PostgresConfig {
         let names = self.synchronous_standby.as_ref().map(standby);
         owned.insert("synchronous_standby_names", names.unwrap_or_default());
         owned
+    }
+
+    fn owned_while_sharing(&self) -> impl Iterator<Item = (&'static str, String)> {
+        // Its files are ahead of its control file, so a recovery on them would admit queries too early.
+        let always = [
+            ("restart_after_crash", "off"),
+            ("recovery_end_command", PAUSE_COMMAND),
+            // One request to its file system then writes and syncs.
+            ("wal_sync_method", "open_datasync"),
+        ];
+        // It needs its own copy of all log that it keeps longer than the primary.
+        let following = self.upstream.as_ref().map(|_| ("wal_keep_size", "0"));
+        let settings = always
+            .into_iter()
+            .chain(following)
+            .filter(|_| self.shares_files);
+        settings.map(|(name, value)| (name, value.to_owned()))
     }
 
     /// The text of `pg_hba.conf`.

@@ -34,6 +34,7 @@ fn config(parameters: &[(&str, &str)]) -> PostgresConfig {
         upstream: None,
         synchronous_standby: None,
         full_page_writes: true,
+        shares_files: false,
         waits_for_upstream: false,
     }
 }

@@ -24,6 +24,8 @@ mod roles;
 mod running;
 mod seen;
 mod server;
+pub mod shared_files;
+mod shared_standby;
 mod sql;
 mod stream;
 mod temporary;
@@ -54,8 +56,8 @@ pub use paths::{DataState, MemberPaths};
 pub use position::{TimelineId, WalPosition};
 pub use probe::{
     FollowerLag, ReplicationPeer, ReplicationSlot, ServerState, create_slot, drop_slot,
-    end_async_streams, follower_lag, pending_restart, replication_peers, server_state, slots,
-    sync_waiters, waiting_for_sync,
+    end_async_streams, follower_lag, log_since_checkpoint, pending_restart, replication_peers,
+    server_state, slots, sync_waiters, waiting_for_sync,
 };
 pub use roles::{Bootstrap, bootstrap, create_database, set_master_password};
 pub use running::{RunningPostgres, StopMode};

@@ -133,6 +133,17 @@ pub async fn server_state(client: &Client) -> Result<ServerState, EngineError> {
     })
 }
 
+/// Bytes of log that a recovery of a primary would replay.
+///
+/// # Errors
+/// [`EngineError::Sql`].
+pub async fn log_since_checkpoint(client: &Client) -> Result<u64, EngineError> {
+    const QUERY: &str =
+        "SELECT (pg_current_wal_insert_lsn() - redo_lsn)::bigint FROM pg_control_checkpoint()";
+    let rows = ask(client, "ask for the last checkpoint", QUERY, &[]).await?;
+    Ok(get::<i64>(&rows[0], 0)?.unsigned_abs())
+}
+
 /// The followers of a server.
 ///
 /// # Errors

@@ -253,7 +253,7 @@ impl RunningPostgres {
         self.apply(&mut held, config)
     }
 
-    async fn in_recovery(&self) -> Result<bool, EngineError> {
+    pub(super) async fn in_recovery(&self) -> Result<bool, EngineError> {
         let asked = EngineError::sql("ask whether the server recovers");
         let row = self
             .admin()
@@ -264,7 +264,7 @@ impl RunningPostgres {
     }
 
     /// Signals the server as `pg_ctl promote` does; it also works before the server accepts connections.
-    fn order_promotion(&self) -> Result<(), EngineError> {
+    pub(super) fn order_promotion(&self) -> Result<(), EngineError> {
         let file = self.paths.data().join("promote");
         self.account.write_private(&file, "")?;
         if self.process.signal(Signal::User1) {

@@ -46,6 +46,13 @@ impl Ancestry {
         Some(Ancestry(known))
     }
 
+    /// The history without its newest timeline, and the place where that one left it.
+    pub(super) fn parent(mut self) -> Option<(Ancestry, WalPlace)> {
+        let (_, position) = self.0.pop()?;
+        let (timeline, _) = *self.0.last()?;
+        Some((self, WalPlace { timeline, position }))
+    }
+
     /// The timeline in whose file a segment lies: a segment within which one was left was copied into the next one's.
     fn of_segment(&self, segment: u64, segment_bytes: u64) -> TimelineId {
         let holds = |(_, begins): &&(TimelineId, WalPosition)| begins.0 / segment_bytes <= segment;

@@ -159,6 +159,17 @@ impl<'a> Wal<'a> {
         Ok(last)
     }
 
+    /// Whether no whole record starts at a position, and no later segment up to `last_segment` was begun. Blocks.
+    pub(super) fn ends_at(&mut self, end: WalPosition, last_segment: u64) -> io::Result<bool> {
+        for later in end.0.div_ceil(self.segment_bytes)..=last_segment {
+            if self.page(later * self.segment_bytes)?.is_some() {
+                return Ok(false);
+            }
+        }
+        let mut at = end.0.next_multiple_of(8);
+        Ok(self.record(&mut at)?.is_none())
+    }
+
     /// The record at `at`, which moves to the next one. None where the log ends.
     fn record(&mut self, at: &mut u64) -> io::Result<Option<Record>> {
         let mut record = Record {
@@ -252,7 +263,7 @@ impl Record {
 }
 
 /// A number of up to eight bytes. The server is on this machine, or on one with the same order of bytes.
-fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
+pub(super) fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
     let bytes = bytes.get(at..at + length)?;
     Some(match length {
         2 => u16::from_ne_bytes(bytes.try_into().ok()?).into(),

@@ -150,6 +150,7 @@ async fn start(
         waits_for_upstream: false,
         synchronous_standby: None,
         full_page_writes: true,
+        shares_files: false,
     };
     let server = PostgresServer::new(host.clone(), paths, Limits::default());
     server.start(config, None, STEP_WAIT).await

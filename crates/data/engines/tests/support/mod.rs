@@ -198,6 +198,7 @@ impl Member {
             upstream: None,
             synchronous_standby: None,
             full_page_writes: true,
+            shares_files: false,
             waits_for_upstream: false,
         }
     }

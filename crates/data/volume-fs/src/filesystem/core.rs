@@ -87,14 +87,7 @@ impl FileSystem {
         FileSystem::start(pages, state, true)
     }
 
-    fn start(
-        pages: Arc<dyn Pages>,
-        mut state: State,
-        read_only: bool,
-    ) -> Result<FileSystem, FsError> {
-        if !read_only {
-            state.dying = without_user(&state);
-        }
+    fn start(pages: Arc<dyn Pages>, state: State, read_only: bool) -> Result<FileSystem, FsError> {
         let shared = Arc::new(Shared {
             pages,
             state: Mutex::new(state),
@@ -106,7 +99,7 @@ impl FileSystem {
             closing: AtomicBool::new(false),
             on_failure: Mutex::new(None),
         });
-        shared.reap();
+        shared.reap_orphans();
         let ends_holds = shared.clone();
         let timer = std::thread::Builder::new()
             .name("volume-fs-holds".to_owned())
@@ -321,6 +314,14 @@ impl Shared {
         *state = fresh;
     }
 
+    /// Looks for inodes that nobody can reach, and frees them.
+    pub(crate) fn reap_orphans(&self) {
+        let mut state = self.lock();
+        state.dying = without_user(&state);
+        drop(state);
+        self.reap();
+    }
+
     /// Frees what nobody can reach, in units of bounded size. A failure is kept in the state; the next mount goes on.
     pub(crate) fn reap(&self) {
         loop {
@@ -364,7 +365,7 @@ impl Shared {
 
 impl State {
     /// Takes over what a volume does not hold from the state before.
-    fn take_over(&mut self, old: &mut State) {
+    pub(crate) fn take_over(&mut self, old: &mut State) {
         self.next_ino = old.next_ino.max(self.next_ino);
         self.next_cookie = self.next_cookie.max(old.next_cookie);
         self.holds = std::mem::take(&mut old.holds);

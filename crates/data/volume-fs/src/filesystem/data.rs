@@ -184,6 +184,11 @@ impl State {
                 match (piece == zeros(piece.len()), is_fresh(block + step)) {
                     (true, true) => {}
                     (true, false) if to - from == page_bytes => unit.discard(page + step),
+                    (false, true) if to - from < page_bytes => {
+                        // This tells the volume that it need not fetch the rest of the page.
+                        unit.discard(page + step);
+                        unit.bytes(page + step, small(from % page_bytes), piece);
+                    }
                     _ => unit.bytes(page + step, small(from % page_bytes), piece),
                 }
             }

@@ -35,6 +35,12 @@ pub enum RenameHow {
 }
 
 impl FileSystem {
+    /// The file or folder at a path below the root. It does not count as looked up.
+    #[must_use]
+    pub fn find(&self, path: &str) -> Option<Ino> {
+        self.shared.lock().find(path).map(Ino)
+    }
+
     /// Finds a name, and counts the inode as looked up until it is forgotten.
     ///
     /// # Errors

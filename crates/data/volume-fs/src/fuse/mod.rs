@@ -7,6 +7,6 @@ mod support;
 mod translate;
 mod waiting;
 
-pub use mount::{MountError, Mounted, mount, take_away};
+pub use mount::{MountError, Mounted, mount, take_away, take_away_below};
 pub use options::MountOptions;
 pub use support::{WhyNot, supported};

@@ -102,7 +102,8 @@ fn config(options: &MountOptions, source: &str, read_only: bool) -> Config {
         false => SessionACL::Owner,
     };
     config.n_threads = Some(options.threads.max(1));
-    config.clone_fd = true;
+    // With a descriptor for each thread, the kernel never learns that interrupts are ignored, and sends one for each signal.
+    config.clone_fd = false;
     config
 }
 
@@ -181,6 +182,31 @@ fn is_on_top(source: &str) -> bool {
 /// that is no error.
 pub fn take_away(mountpoint: &Path) {
     let _ = detach(mountpoint);
+}
+
+/// Takes away all mounts of volumes below a folder, after their processes were killed.
+///
+/// # Errors
+/// When the kernel refuses.
+pub fn take_away_below(folder: &Path) -> io::Result<()> {
+    let folder = folder.canonicalize()?;
+    let mounts = std::fs::read("/proc/self/mountinfo")?;
+    for line in String::from_utf8_lossy(&mounts).lines() {
+        let Some((mount, _)) = line.split_once(" - fuse.quorate ") else {
+            continue;
+        };
+        let place = PathBuf::from(
+            mount
+                .split(' ')
+                .nth(4)
+                .unwrap_or_default()
+                .replace("\\040", " "),
+        );
+        if place.starts_with(&folder) {
+            detach(&place)?;
+        }
+    }
+    Ok(())
 }
 
 /// Takes the mount out of the tree; it is gone when its last user is.

@@ -11,6 +11,9 @@ pub struct MountOptions {
     pub threads: usize,
     /// How long the kernel may go on using names and attributes. The file system is their only writer.
     pub cached_for: Duration,
+    /// Whether files change beneath the kernel, as a [`crate::Follower`]'s do. It then caches neither contents nor missing names.
+    /// Otherwise it could join the halves of two versions of a page.
+    pub direct: bool,
 }
 
 impl Default for MountOptions {
@@ -18,6 +21,7 @@ impl Default for MountOptions {
         MountOptions {
             name: "quorate-volume".to_owned(),
             threads: 16,
+            direct: false,
             cached_for: Duration::from_secs(24 * 3600),
         }
     }

@@ -26,6 +26,7 @@ use crate::inode::Attributes;
 pub(super) const REQUEST_BYTES_MAX: u32 = 1 << 20;
 const BACKGROUND_MAX: u16 = 64;
 const NAME_BYTES_MAX: u32 = 255;
+const DIRECT: FopenFlags = FopenFlags::FOPEN_DIRECT_IO.union(FopenFlags::FOPEN_NOFLUSH);
 const GENERATION: Generation = Generation(0);
 
 /// `fallocate` modes, `lseek` kinds and open flags as Linux numbers them.
@@ -38,6 +39,7 @@ const SEEK_HOLE: i32 = 4;
 pub(super) struct Server {
     fs: Arc<FileSystem>,
     cached_for: Duration,
+    direct: bool,
     waiting: Waiting,
 }
 
@@ -46,6 +48,7 @@ impl Server {
         Server {
             fs,
             cached_for: options.cached_for,
+            direct: options.direct,
             waiting: Waiting::new(options.threads),
         }
     }
@@ -115,7 +118,9 @@ impl Filesystem for Server {
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         self.moved_on(request);
         match self.fs.look_up(ino(parent), name.as_bytes()) {
-            Err(FsError::NotFound) => reply.entry(&self.cached_for, &absent(), GENERATION),
+            Err(FsError::NotFound) if !self.direct => {
+                reply.entry(&self.cached_for, &absent(), GENERATION)
+            }
             found => self.entry(reply, found),
         }
     }
@@ -268,6 +273,9 @@ impl Filesystem for Server {
 
     /// Nothing is kept for an open file: the kernel need not ask again. What is unlinked and open is known by its look-ups.
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        if self.direct {
+            return reply.opened(FileHandle(0), DIRECT);
+        }
         reply.error(Errno::ENOSYS);
     }
 
@@ -291,8 +299,12 @@ impl Filesystem for Server {
         match made {
             Ok(attributes) => {
                 let (ttl, attr) = (&self.cached_for, attr(&attributes));
-                let cached = FopenFlags::FOPEN_KEEP_CACHE;
-                reply.created(ttl, &attr, GENERATION, FileHandle(0), cached);
+                let flags = if self.direct {
+                    DIRECT
+                } else {
+                    FopenFlags::FOPEN_KEEP_CACHE
+                };
+                reply.created(ttl, &attr, GENERATION, FileHandle(0), flags);
             }
             Err(error) => reply.error(errno(&error)),
         }
@@ -325,20 +337,30 @@ impl Filesystem for Server {
         offset: u64,
         data: &[u8],
         write_flags: WriteFlags,
-        _: OpenFlags,
+        flags: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
         // What comes from mapped memory is no `write()`.
         let mapped = write_flags.contains(WriteFlags::FUSE_WRITE_CACHE);
-        let thread = (!mapped).then(|| request.pid());
+        // The kernel cuts a direct write only at the size of a request, and sends no sync after it.
+        let is_whole =
+            self.direct && data.len() < REQUEST_BYTES_MAX as usize / 2 && !self.fs.has_open_holds();
+        let syncs = self.direct && flags.0 & nix::libc::O_DSYNC != 0;
+        let thread = (!mapped && !is_whole).then(|| request.pid());
         let data = Bytes::copy_from_slice(data);
         let fs = self.fs.clone();
-        let write = move || match fs.write(ino(number), offset, &data, thread) {
-            Ok(()) => reply.written(u32::try_from(data.len()).expect("within a request")),
-            Err(error) => reply.error(errno(&error)),
+        let write = move || {
+            let mut written = fs.write(ino(number), offset, &data, thread);
+            if syncs {
+                written = written.and_then(|()| fs.sync(ino(number), true));
+            }
+            match written {
+                Ok(()) => reply.written(u32::try_from(data.len()).expect("within a request")),
+                Err(error) => reply.error(errno(&error)),
+            }
         };
-        if self.fs.has_open_holds() {
+        if syncs || self.fs.has_open_holds() {
             self.waiting.run(write);
         } else {
             write();

@@ -7,13 +7,11 @@ use bytes::Bytes;
 use quorate_base::UnixMillis;
 
 use crate::calls::{
-    AdoptBy, AppendTo, PagesRead, READ, Reached, ReadFrom, SealAnswer, SealOf, SegmentError,
-    SurveyOf,
+    AdoptBy, AppendTo, PagesRead, Reached, ReadFrom, SealAnswer, SealOf, SegmentError, SurveyOf,
 };
 use crate::host::cell::{Cell, disk};
-use crate::host::fill::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::{Lsn, PageId, SegmentId};
+use crate::protocol::{Lsn, PageId, SegmentId, without_zeros};
 use crate::store::{Position, StoreError};
 
 impl SegmentHost {
@@ -117,7 +115,7 @@ impl SegmentHost {
     }
 
     pub(super) async fn read(self: Arc<Self>, from: ReadFrom) -> Result<PagesRead, String> {
-        let cell = match self.cell(&from.segment) {
+        let cell = match self.keeper(&from.segment) {
             Ok(cell) => cell,
             Err(e) => return Ok(Err(e)),
         };
@@ -162,7 +160,7 @@ impl SegmentHost {
             let mut read = Vec::with_capacity(pages.len());
             for page in pages {
                 match store.read_page(&segment, page, at) {
-                    Ok(bytes) => read.push(without_zeros(bytes)),
+                    Ok(bytes) => read.push(bytes.slice(..without_zeros(&bytes).len())),
                     Err(e) => return (read, Some(e)),
                 }
             }
@@ -170,47 +168,4 @@ impl SegmentHost {
         });
         reading.await.expect("reading does not panic")
     }
-
-    /// Takes a damaged page from a peer.
-    pub(super) async fn mend(
-        &self,
-        cell: &Arc<Cell>,
-        page: PageId,
-        version: Lsn,
-    ) -> Result<(), SegmentError> {
-        tracing::warn!(segment = %cell.id, %page, %version, "a page is damaged and is fetched from a peer");
-        for (segment, place) in self.peers(&cell.id) {
-            let question = ReadFrom {
-                segment,
-                pages: vec![page],
-                at: version,
-            };
-            let call = self
-                .caller
-                .call(&place.node, place.address, READ, &question, CALL_TIMEOUT);
-            let Ok(PagesRead::Ok(mut read)) = call.await else {
-                continue;
-            };
-            let Some(bytes) = read.pop() else { continue };
-            let (store, id) = (self.store.clone(), cell.id.clone());
-            let put =
-                tokio::task::spawn_blocking(move || store.put_page(&id, page, version, &bytes));
-            return put
-                .await
-                .expect("putting a page does not panic")
-                .map_err(|e| disk(&e));
-        }
-        Err(SegmentError::Disk(format!(
-            "page {page} is damaged, and no peer has it as it was at {version}"
-        )))
-    }
-}
-
-/// A page without the zeros at its end: they need not travel.
-fn without_zeros(page: Bytes) -> Bytes {
-    let end = page
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |i| i + 1);
-    page.slice(..end)
 }

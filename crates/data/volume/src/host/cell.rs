@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::calls::SegmentError;
 use crate::host::times::Times;
-use crate::protocol::{Record, Segment, SegmentId, SegmentState, Stored};
+use crate::protocol::{Lsn, Record, Segment, SegmentId, SegmentState, Stored};
 use crate::store::{Entry, FoundSegment, Position, SegmentStore, StoreError};
 
 /// First byte of a stored state: its version.
@@ -21,6 +21,10 @@ const PINNED_FOR: Duration = Duration::from_secs(30);
 pub(super) struct Cell {
     pub(super) id: SegmentId,
     state: Mutex<CellState>,
+    /// Held while its pages or its base change: by coalescing, by a filling, or by relying on a sibling.
+    pub(super) rebasing: tokio::sync::Mutex<()>,
+    /// Held while a damaged page is fetched.
+    pub(super) mending: tokio::sync::Mutex<()>,
 }
 
 /// What changes of a segment.
@@ -38,6 +42,8 @@ pub(super) struct CellState {
     pub(super) next_peer: usize,
     /// Why the segment takes and serves nothing.
     pub(super) trouble: Option<String>,
+    /// The views for which the last coalescing kept old versions.
+    pub(super) kept_for: Vec<Lsn>,
     /// When VDLs were told.
     pub(super) times: Times,
     /// Whether it has lost records that it had confirmed. It does not count in a recovery until a writer has filled it: two
@@ -97,12 +103,15 @@ impl Cell {
             pulling: false,
             next_peer: 0,
             trouble,
+            kept_for: Vec::new(),
             times: Times::default(),
             damaged,
         };
         Arc::new(Cell {
             id,
             state: Mutex::new(state),
+            mending: tokio::sync::Mutex::default(),
+            rebasing: tokio::sync::Mutex::default(),
         })
     }
 

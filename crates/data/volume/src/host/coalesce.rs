@@ -2,25 +2,27 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_base::Boxed;
 
 use crate::host::cell::Cell;
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::{PageId, SegmentId, Stored};
+use crate::protocol::{Lsn, PageId, PagesDuty, SegmentId, Stored};
 use crate::store::{Keep, StoreError};
 
 /// Time between two looks at what may be coalesced.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Bytes of a segment's records from which they become pages.
-const COALESCE_BYTES: u64 = 32 << 20;
+const COALESCE_BYTES: u64 = 16 << 20;
 /// Looks after which a segment's records become pages however few they are.
 const LOOKS_UNTIL_ALL: u64 = 60;
 /// Looks between the turns of two copies of a group.
 const TURNS_APART: u64 = 10;
 /// Pages that are looked over for damage with each look.
 const SCRUBBED_PAGES: usize = 64;
+/// Time for giving space back with each look.
+const RECLAIM_FOR: Duration = Duration::from_millis(250);
 /// Pages that a segment takes back with each look: some MiB a second.
 const FOLDED_PAGES: usize = 1_024;
 
@@ -44,10 +46,12 @@ impl SegmentHost {
                     let waiting = usage.map_or(0, |usage| usage.waiting_bytes);
                     let is_turn = (looks + turn_of(&cell.id)).is_multiple_of(LOOKS_UNTIL_ALL);
                     let is_due = waiting >= COALESCE_BYTES || is_turn;
-                    if is_due && waiting > 0 {
+                    let relies = matches!(self.pages_duty(&cell.id), PagesDuty::RelyOn(_));
+                    if is_due || relies {
                         self.coalesce(&cell).await;
                     }
                 }
+                self.reclaim().await;
                 scrubbed = self.scrub(scrubbed).await;
                 folded = self.fold(folded).await;
             }
@@ -61,18 +65,56 @@ impl SegmentHost {
         }
     }
 
+    /// Gives back the space of old log, of dropped segments and of versions that are gone.
+    async fn reclaim(&self) {
+        let store = self.store.clone();
+        let reclaimed = tokio::task::spawn_blocking(move || {
+            let begun = Instant::now();
+            while store.reclaim()? && begun.elapsed() < RECLAIM_FOR {}
+            store.truncate_log()
+        });
+        if let Err(e) = reclaimed.await.expect("reclaiming does not panic") {
+            tracing::error!(error = %e, "the space of segments cannot be reclaimed");
+        }
+    }
+
     pub(super) async fn coalesce(&self, cell: &Arc<Cell>) {
+        if cell.lock().pulling && cell.rebasing.try_lock().is_err() {
+            // A filling takes minutes, and other segments wait for their turn.
+            return;
+        }
+        let _rebasing = cell.rebasing.lock().await;
+        match self.pages_duty(&cell.id) {
+            PagesDuty::Coalesce => self.coalesce_own(cell).await,
+            PagesDuty::RelyOn(keeper) => {
+                if let Err(e) = self.rely_on(cell, keeper).await {
+                    tracing::error!(segment = %cell.id, error = %e, "records that are in pages could not be dropped");
+                }
+            }
+            PagesDuty::Fetch | PagesDuty::Wait => {}
+        }
+    }
+
+    async fn coalesce_own(&self, cell: &Arc<Cell>) {
         let (up_to, points, handed) = {
             let mut state = cell.lock();
-            if state.is_pinned() || state.filling.is_some() || state.trouble.is_some() {
+            if state.is_pinned() {
                 return;
             }
             let vdl = state.core.complete().vdl;
             let records_from = self.holds.records_from(&cell.id.volume);
             let up_to = state.core.coalescible(records_from.unwrap_or(vdl).min(vdl));
-            if up_to <= state.core.base() {
+            let points = self.holds.points(&cell.id.volume);
+            // Old versions go with their views, also when nothing is written.
+            let is_held = |point: &Lsn| points.contains(point);
+            if up_to <= state.core.base() && state.kept_for.iter().all(is_held) {
                 return;
             }
+            state.kept_for = points
+                .iter()
+                .copied()
+                .filter(|point| *point < up_to)
+                .collect();
             // A base must not come back without the VDL that is at or above it.
             let stored = Stored {
                 state: true,
@@ -81,7 +123,6 @@ impl SegmentHost {
             if let Err(e) = cell.hand_over(&mut state, &self.store, &stored, &[]) {
                 return tracing::error!(segment = %cell.id, error = %e, "records could not be coalesced into pages");
             }
-            let points = self.holds.points(&cell.id.volume);
             (up_to, points, state.handed)
         };
         if let Err(e) = self.store.synced(handed).await {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::calls::{COPY, Copied, CopiedPages, CopyFrom, SegmentError};
+use crate::calls::{COPY, Copied, CopiedPages, CopyFrom, STATUS, SegmentError, SegmentStatus};
 use crate::host::cell::{Cell, disk};
 use crate::host::segment_host::SegmentHost;
 use crate::layout::Place;
-use crate::protocol::{PageId, SegmentId, Stored};
+use crate::protocol::{Complete, PageId, PagesDuty, SegmentId, Stored};
 
 /// Longest wait for a peer's answer.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -15,20 +15,47 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const COPIED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {
-    /// Copies all pages of a peer, which coalesces no further meanwhile.
-    pub(super) async fn fill(
-        &self,
-        cell: &Arc<Cell>,
-        peer: &SegmentId,
-        place: &Place,
-    ) -> Result<(), SegmentError> {
-        tracing::info!(segment = %cell.id, from = %place.node, "pages are copied from a peer");
-        cell.lock().filling = Some(0);
-        let filled = self.copy_all(cell, peer, place).await;
-        cell.lock().filling = None;
-        filled
+    /// Gets the pages of one of these peers, unless a sibling does that for the node. True if the segment has gained by it.
+    pub(super) async fn fill(&self, cell: &Arc<Cell>, peers: &[(SegmentId, Place)]) -> bool {
+        let _rebasing = cell.rebasing.lock().await;
+        if matches!(
+            self.pages_duty(&cell.id),
+            PagesDuty::RelyOn(_) | PagesDuty::Wait
+        ) {
+            return false;
+        }
+        for (peer, place) in peers {
+            if !self.can_fill(cell, peer, place).await {
+                continue;
+            }
+            tracing::info!(segment = %cell.id, from = %place.node, "pages are copied from a peer");
+            cell.lock().filling = Some(0);
+            let filled = self.copy_all(cell, peer, place).await;
+            cell.lock().filling = None;
+            match filled {
+                Ok(()) => return true,
+                Err(e) => {
+                    tracing::warn!(segment = %cell.id, error = %e, "pages could not be copied from a peer")
+                }
+            }
+        }
+        false
     }
 
+    /// Whether a peer's pages reach this segment's log. Asking for the pages themselves would keep the peer from getting there.
+    async fn can_fill(&self, cell: &Cell, peer: &SegmentId, place: &Place) -> bool {
+        if place.node == self.own && !self.has_pages(peer) {
+            return false;
+        }
+        let status: Result<Option<SegmentStatus>, _> = self
+            .caller
+            .call(&place.node, place.address, STATUS, peer, CALL_TIMEOUT)
+            .await;
+        let base = cell.lock().core.base();
+        matches!(status, Ok(Some(status)) if status.pages_copied.is_none() && status.coalesced >= base)
+    }
+
+    /// Copies all pages of a peer, which coalesces no further meanwhile.
     async fn copy_all(
         &self,
         cell: &Arc<Cell>,
@@ -48,21 +75,20 @@ impl SegmentHost {
             let answer: Copied = call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
             let copied = answer?;
             let first = base.is_none();
-            if *base.get_or_insert(copied.base) != copied.base {
+            let is_ahead = copied.pages.iter().any(|(_, lsn, _)| *lsn > copied.base);
+            if *base.get_or_insert(copied.base) != copied.base || is_ahead {
                 let why = String::from("the peer has coalesced while its pages were copied");
                 return Err(SegmentError::Disk(why));
             }
             let count = copied.pages.len() as u64;
             let (next, base) = (copied.next, copied.base);
-            self.learn(cell, &copied).await?;
+            self.learn(cell, copied.complete).await?;
             let (store, segment) = (self.store.clone(), cell.id.clone());
             let put = tokio::task::spawn_blocking(move || {
                 if first {
                     store.clear_pages(&segment)?;
                 }
-                for (page, lsn, bytes) in copied.pages {
-                    store.put_page(&segment, page, lsn, &bytes)?;
-                }
+                store.fill(&segment, &copied.pages)?;
                 if next.is_none() {
                     store.set_base(&segment, base)?;
                 }
@@ -84,11 +110,15 @@ impl SegmentHost {
     }
 
     /// Stores what the peer knows to be complete: a base must not come back without the VDL that is at or above it.
-    async fn learn(&self, cell: &Arc<Cell>, copied: &CopiedPages) -> Result<(), SegmentError> {
+    pub(super) async fn learn(
+        &self,
+        cell: &Arc<Cell>,
+        complete: Complete,
+    ) -> Result<(), SegmentError> {
         let handed = {
             let mut state = cell.lock();
             let core = state.sound()?;
-            core.pulled(None, [], copied.complete);
+            core.pulled(None, [], complete);
             let stored = Stored {
                 state: true,
                 ..Stored::default()
@@ -105,13 +135,14 @@ impl SegmentHost {
     }
 
     async fn pages_for(&self, from: CopyFrom) -> Copied {
-        let cell = self.cell(&from.segment)?;
+        let cell = self.keeper(&from.segment)?;
+        cell.lock().pin();
+        // Pages are as of the base only between two rounds of coalescing.
+        let _rebasing = cell.rebasing.lock().await;
         let (base, complete) = {
             let mut state = cell.lock();
             let core = state.sound()?;
-            let told = (core.base(), core.complete());
-            state.pin();
-            told
+            (core.base(), core.complete())
         };
         let (store, segment) = (self.store.clone(), cell.id.clone());
         let pages =

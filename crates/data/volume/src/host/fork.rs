@@ -63,6 +63,14 @@ impl SegmentHost {
         Ok(is_there && self.store.found(segment)?.state.is_some())
     }
 
+    /// Whether another segment of the group was forked here with its pages.
+    fn has_forked_sibling(&self, segment: &SegmentId) -> bool {
+        self.store.segments().iter().any(|other| {
+            let is_sibling = other != segment && *other == segment.sibling(other.copy);
+            is_sibling && self.has_pages(other) && matches!(self.is_forked(other), Ok(true))
+        })
+    }
+
     async fn try_fork(
         &self,
         segment: &SegmentId,
@@ -77,13 +85,26 @@ impl SegmentHost {
             keeps: Keeps::Records,
         });
         // What is in pages is shared, what is not is copied.
-        self.coalesce(&self.cell(&fork.source)?).await;
+        let is_log_only = !self.has_pages(&fork.source) && self.has_forked_sibling(segment);
+        let cell = if is_log_only {
+            self.cell(&fork.source)?
+        } else {
+            self.keeper(&fork.source)?
+        };
+        let fork = &Fork {
+            source: cell.id.clone(),
+            ..fork.clone()
+        };
+        self.coalesce(&cell).await;
         let source = self.find_source(fork)?;
         self.begin_anew(segment, layout).await?;
         let (store, from, to) = (self.store.clone(), fork.source.clone(), segment.clone());
         let base = source.base;
         let forked = tokio::task::spawn_blocking(move || {
-            if base > Lsn(0) {
+            if is_log_only {
+                store.clear_pages(&to)?;
+                store.release_records(&to, base)?;
+            } else if base > Lsn(0) {
                 store.fork(&from, &to, base)?;
             }
             Ok(())

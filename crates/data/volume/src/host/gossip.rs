@@ -9,6 +9,8 @@ use crate::calls::{PULL, PullFrom, Pulled, PulledRecords, SegmentError};
 use crate::host::cell::{Cell, disk};
 use crate::host::fill::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
+use crate::layout::Place;
+use crate::protocol::{PagesDuty, SegmentId};
 use crate::store::Following;
 
 /// Longest time between two looks at what segments lack.
@@ -22,8 +24,10 @@ impl SegmentHost {
         Box::pin(async move {
             loop {
                 for cell in self.cells() {
+                    let lacks_pages = self.pages_duty(&cell.id) == PagesDuty::Fetch;
                     let mut state = cell.lock();
-                    let lacks = state.trouble.is_none() && state.core.lacks_records();
+                    let lacks =
+                        state.trouble.is_none() && (lacks_pages || state.core.lacks_records());
                     if lacks && !state.pulling {
                         state.pulling = true;
                         tokio::spawn(self.clone().pull(cell.clone()));
@@ -37,10 +41,27 @@ impl SegmentHost {
         })
     }
 
-    /// Asks one peer after the other until nothing is lacking, or none had anything.
+    /// Gets what a segment lacks. It copies pages only if no peer has the records.
     async fn pull(self: Arc<Self>, cell: Arc<Cell>) {
         let _pulling = Pulling(&cell);
-        let mut without_gain = 0;
+        loop {
+            let mut sources = self.pull_records(&cell).await;
+            if sources.is_empty() && self.pages_duty(&cell.id) == PagesDuty::Fetch {
+                sources = self.peers(&cell.id);
+            }
+            if sources.is_empty() {
+                return;
+            }
+            if !self.fill(&cell, &sources).await {
+                // Each call of the writer rings for another try.
+                return tokio::time::sleep(LOOK_EVERY).await;
+            }
+        }
+    }
+
+    /// Asks one peer after the other until nothing is lacking, or none had anything. Returns those that have the rest in pages.
+    async fn pull_records(&self, cell: &Cell) -> Vec<(SegmentId, Place)> {
+        let (mut without_gain, mut in_pages) = (0, Vec::new());
         let peers = self.peers(&cell.id);
         while cell.lock().core.lacks_records() && without_gain < peers.len() {
             let (pull, turn) = {
@@ -58,19 +79,18 @@ impl SegmentHost {
                 .call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
             let gained = match call.await {
                 Ok(Pulled::Ok(pulled)) if pulled.coalesced => {
-                    match self.fill(&cell, &segment, &place).await {
-                        Ok(()) => true,
-                        Err(e) => {
-                            tracing::warn!(segment = %cell.id, error = %e, "pages could not be copied from a peer");
-                            false
-                        }
-                    }
+                    in_pages.push((segment, place));
+                    false
                 }
-                Ok(Pulled::Ok(pulled)) => self.take_pulled(&cell, pulled).unwrap_or(false),
+                Ok(Pulled::Ok(pulled)) => self.take_pulled(cell, pulled).unwrap_or(false),
                 Ok(Pulled::Err(_)) | Err(_) => false,
             };
             without_gain = if gained { 0 } else { without_gain + 1 };
+            if gained || !cell.lock().core.lacks_records() {
+                in_pages.clear();
+            }
         }
+        in_pages
     }
 
     /// True when the chain has become longer.

@@ -16,7 +16,7 @@ impl SegmentHost {
     }
 
     async fn listed(&self, from: ListFrom) -> PagesListed {
-        let cell = self.cell(&from.segment)?;
+        let cell = self.keeper(&from.segment)?;
         {
             let mut state = cell.lock();
             let core = state.sound()?;
@@ -26,7 +26,7 @@ impl SegmentHost {
         }
         let store = self.store.clone();
         let listing = tokio::task::spawn_blocking(move || {
-            store.list_pages(&from.segment, from.from, from.at, PAGES_MAX)
+            store.list_pages(&cell.id, from.from, from.at, PAGES_MAX)
         });
         let listed = listing.await.expect("listing pages does not panic");
         let (pages, next) = listed.map_err(|e| disk(&e))?;

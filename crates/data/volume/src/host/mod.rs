@@ -8,7 +8,9 @@ mod fill;
 mod fork;
 mod gossip;
 mod holds;
+mod keeper;
 mod list;
+mod mend;
 mod segment_host;
 mod times;
 

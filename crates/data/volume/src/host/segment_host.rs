@@ -162,13 +162,7 @@ impl SegmentHost {
         let places = places.into_iter().flat_map(|group| &group.places);
         let others = places.filter(|(copy, _)| **copy != segment.copy);
         others
-            .map(|(copy, place)| {
-                let peer = SegmentId {
-                    copy: *copy,
-                    ..segment.clone()
-                };
-                (peer, place.clone())
-            })
+            .map(|(copy, place)| (segment.sibling(*copy), place.clone()))
             .collect()
     }
 
@@ -209,6 +203,7 @@ impl SegmentHost {
     pub fn status(&self, segment: &SegmentId) -> Option<SegmentStatus> {
         let cell = self.cell(segment).ok()?;
         let usage = self.store.usage(segment).map_err(|e| disk(&e));
+        let lacks_pages = self.keeper(segment).is_err();
         let state = cell.lock();
         let bytes = usage
             .as_ref()
@@ -221,7 +216,7 @@ impl SegmentHost {
             lacks_records: state.core.lacks_records(),
             page_bytes: usage.as_ref().map_or(0, |usage| usage.page_bytes),
             bytes: bytes.unwrap_or_default(),
-            pages_copied: state.filling,
+            pages_copied: state.filling.or(lacks_pages.then_some(0)),
             trouble: state.trouble.clone().or(usage.err().map(|e| e.to_string())),
         })
     }

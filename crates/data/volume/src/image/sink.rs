@@ -77,6 +77,11 @@ impl PageSink {
     pub fn apply(&mut self, record: Record) -> Result<(), PagesError> {
         match record.change {
             Change::Mark => Ok(()),
+            change @ (Change::CompressedImage(_) | Change::CompressedSpans(_)) => {
+                let damaged = || PagesError::Unavailable(String::from("a record is damaged"));
+                let change = change.plain().ok_or_else(damaged)?;
+                self.apply(Record { change, ..record })
+            }
             Change::Discard => self.write(record.page, Content::Discard),
             Change::Image(bytes) => {
                 let mut page = BytesMut::from(&bytes[..]);

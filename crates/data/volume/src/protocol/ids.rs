@@ -75,6 +75,17 @@ pub struct SegmentId {
     pub copy: u32,
 }
 
+impl SegmentId {
+    /// Another copy of the same group.
+    #[must_use]
+    pub fn sibling(&self, copy: u32) -> SegmentId {
+        SegmentId {
+            copy,
+            ..self.clone()
+        }
+    }
+}
+
 impl fmt::Display for SegmentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}/{}", self.volume, self.group, self.copy)

@@ -5,8 +5,10 @@
 //!
 //! Must not know sockets, files, clocks, PostgreSQL.
 
+mod compressed;
 mod history;
 mod ids;
+mod keeper;
 mod messages;
 mod opening;
 mod quorum;
@@ -14,11 +16,14 @@ mod record;
 mod segment;
 mod writer;
 
+pub use compressed::Compressed;
 pub use history::{Cut, History};
 pub use ids::{GroupIndex, Lsn, MembershipEpoch, PageId, SegmentId, VolumeEpoch, VolumeId};
+pub use keeper::{PagesDuty, PagesState, Sibling, decide_pages};
 pub use messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, Speaker};
 pub use opening::{Found, Opening, Wanted, find};
 pub use quorum::{COPIES, Membership, READ_QUORUM, WRITE_QUORUM};
 pub use record::{Change, Record, RecordHeader, Span};
+pub(crate) use record::{get_spans, put_spans, without_zeros};
 pub use segment::{Segment, SegmentState, Stored};
 pub use writer::{LSN_ALLOCATION_LIMIT, NoLsn, RecoveredGroup, Writer, group_of};

@@ -1,9 +1,12 @@
 //! One record of the log: what happens to one page.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use super::{Lsn, PageId, VolumeEpoch};
+use super::{Compressed, Lsn, PageId, VolumeEpoch};
+
+/// Smaller changes gain nothing from compression.
+const COMPRESSED_FROM_BYTES: usize = 128;
 
 /// A record: its place in the log and what it does to its page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +43,10 @@ pub enum Change {
     Image(Bytes),
     /// Makes the page all zeros and gives its room back.
     Discard,
+    /// As `Image`. Format 2.
+    CompressedImage(Compressed),
+    /// As `Spans`. Format 2.
+    CompressedSpans(Compressed),
 }
 
 /// Some bytes of a page.
@@ -57,6 +64,9 @@ impl Change {
     pub fn apply(&self, page: &mut BytesMut) -> bool {
         match self {
             Change::Mark => true,
+            Change::CompressedImage(_) | Change::CompressedSpans(_) => {
+                self.clone().plain().is_some_and(|plain| plain.apply(page))
+            }
             Change::Discard => {
                 page.fill(0);
                 true
@@ -87,6 +97,74 @@ impl Change {
             Change::Mark | Change::Discard => 0,
             Change::Image(bytes) => bytes.len(),
             Change::Spans(spans) => spans.iter().map(|span| span.bytes.len()).sum(),
+            Change::CompressedImage(bytes) | Change::CompressedSpans(bytes) => bytes.0.len(),
         }
     }
+
+    /// Whether the result does not depend on what the page held.
+    pub(crate) fn replaces_page(&self) -> bool {
+        matches!(
+            self,
+            Change::Image(_) | Change::CompressedImage(_) | Change::Discard
+        )
+    }
+
+    /// The same change in format 2.
+    #[must_use]
+    pub fn compressed(self) -> Change {
+        match &self {
+            _ if self.payload_bytes() < COMPRESSED_FROM_BYTES => self,
+            Change::Image(bytes) => Change::CompressedImage(Compressed::of(bytes)),
+            Change::Spans(spans) => {
+                let mut bytes = Vec::with_capacity(self.payload_bytes() + 8 * spans.len());
+                put_spans(&mut bytes, spans);
+                Change::CompressedSpans(Compressed::of(&bytes))
+            }
+            _ => self,
+        }
+    }
+
+    /// The same change in format 1; none if it is damaged.
+    #[must_use]
+    pub fn plain(self) -> Option<Change> {
+        Some(match self {
+            Change::CompressedImage(bytes) => Change::Image(bytes.plain()?),
+            Change::CompressedSpans(bytes) => Change::Spans(get_spans(bytes.plain()?)?),
+            plain => plain,
+        })
+    }
+}
+
+/// Writes the offset, the length and the bytes of each span.
+pub(crate) fn put_spans(out: &mut Vec<u8>, spans: &[Span]) {
+    for span in spans {
+        out.put_u32_le(span.offset);
+        out.put_u32_le(u32::try_from(span.bytes.len()).expect("a span lies within a page"));
+        out.put_slice(&span.bytes);
+    }
+}
+
+pub(crate) fn get_spans(mut bytes: Bytes) -> Option<Vec<Span>> {
+    let mut spans = Vec::new();
+    while bytes.has_remaining() {
+        let offset = bytes.try_get_u32_le().ok()?;
+        let len = bytes.try_get_u32_le().ok()? as usize;
+        if bytes.len() < len {
+            return None;
+        }
+        let bytes = bytes.split_to(len);
+        spans.push(Span { offset, bytes });
+    }
+    Some(spans)
+}
+
+/// A page without the zeros at its end.
+pub(crate) fn without_zeros(mut page: &[u8]) -> &[u8] {
+    while let Some(rest) = page.strip_suffix(&[0; 32]) {
+        page = rest;
+    }
+    while let [rest @ .., 0] = page {
+        page = rest;
+    }
+    page
 }

@@ -20,7 +20,9 @@ use crate::protocol::{Lsn, Record, VolumeId};
 use crate::store::{get_record, put_record};
 
 const MAGIC: &[u8; 8] = b"QRTREDOL";
-const VERSION: u32 = 1;
+const PLAIN_VERSION: u32 = 1;
+/// A file of this version may have compressed records.
+const COMPRESSED_VERSION: u32 = 2;
 const END: u8 = 0;
 const RECORD: u8 = 1;
 const MOMENT: u8 = 2;
@@ -56,6 +58,8 @@ pub struct RedoHeader {
     pub number: u64,
     /// The file has what follows this LSN.
     pub after: Lsn,
+    /// Whether records stay compressed. Otherwise the file has version 1, which older nodes read.
+    pub compresses: bool,
 }
 
 /// One thing in a file.
@@ -70,6 +74,7 @@ pub enum RedoEntry {
 /// Writes a file of the log.
 pub struct RedoWriter<W> {
     out: W,
+    compresses: bool,
     sum: Xxh3,
     bytes: u64,
     records: u64,
@@ -85,6 +90,7 @@ impl<W: Write> RedoWriter<W> {
     pub fn new(out: W, header: &RedoHeader) -> Result<RedoWriter<W>, RedoError> {
         let mut file = RedoWriter {
             out,
+            compresses: header.compresses,
             sum: Xxh3::new(),
             bytes: 0,
             records: 0,
@@ -94,7 +100,12 @@ impl<W: Write> RedoWriter<W> {
         let volume = header.volume.0.as_bytes();
         let volume_bytes = u32::try_from(volume.len()).expect("names are short");
         file.add(MAGIC)?;
-        file.add(&VERSION.to_le_bytes())?;
+        let version = if header.compresses {
+            COMPRESSED_VERSION
+        } else {
+            PLAIN_VERSION
+        };
+        file.add(&version.to_le_bytes())?;
         file.add(&header.page_bytes.to_le_bytes())?;
         file.add(&header.pages_per_group.to_le_bytes())?;
         file.add(&header.number.to_le_bytes())?;
@@ -119,7 +130,11 @@ impl<W: Write> RedoWriter<W> {
             RedoEntry::Record(record) => {
                 assert!(record.header.lsn > self.last, "records rise");
                 let mut bytes = Vec::new();
-                put_record(&mut bytes, record);
+                if self.compresses {
+                    put_record(&mut bytes, record);
+                } else {
+                    put_record(&mut bytes, &plain(record.clone())?);
+                }
                 let length = u32::try_from(bytes.len()).expect("records are small");
                 self.add(&[RECORD])?;
                 self.add(&length.to_le_bytes())?;
@@ -172,7 +187,13 @@ impl<W: Write> RedoWriter<W> {
     }
 }
 
-/// Reads a file of the log.
+fn plain(record: Record) -> Result<Record, RedoError> {
+    let change = record.change.plain();
+    let change = change.ok_or(RedoError::Damaged("a record cannot be decompressed"))?;
+    Ok(Record { change, ..record })
+}
+
+/// Reads a file of the log. It returns no compressed records.
 pub struct RedoReader<R> {
     from: R,
     sum: Xxh3,
@@ -198,6 +219,7 @@ impl<R: Read> RedoReader<R> {
                 pages_per_group: 0,
                 number: 0,
                 after: Lsn(0),
+                compresses: false,
             },
             records: 0,
             last: Lsn(0),
@@ -208,9 +230,11 @@ impl<R: Read> RedoReader<R> {
             return Err(RedoError::Damaged("its header is invalid"));
         }
         let version = u32::from_le_bytes(file.take()?);
-        if version != VERSION {
-            return Err(RedoError::Version(version));
-        }
+        file.header.compresses = match version {
+            PLAIN_VERSION => false,
+            COMPRESSED_VERSION => true,
+            _ => return Err(RedoError::Version(version)),
+        };
         file.header.page_bytes = u32::from_le_bytes(file.take()?);
         file.header.pages_per_group = u64::from_le_bytes(file.take()?);
         file.header.number = u64::from_le_bytes(file.take()?);
@@ -276,7 +300,7 @@ impl<R: Read> RedoReader<R> {
                 }
                 self.last = record.header.lsn;
                 self.records += 1;
-                Ok(Some(RedoEntry::Record(record)))
+                Ok(Some(RedoEntry::Record(plain(record)?)))
             }
             MOMENT => {
                 let lsn = Lsn(u64::from_le_bytes(self.take()?));
@@ -320,6 +344,7 @@ mod tests {
 
     fn header() -> RedoHeader {
         RedoHeader {
+            compresses: false,
             volume: VolumeId(String::from("cluster-TEST")),
             page_bytes: 8_192,
             pages_per_group: 64,
@@ -381,6 +406,41 @@ mod tests {
         }
         assert_eq!(file.next_entry()?, None);
         Ok(entries)
+    }
+
+    #[test]
+    fn a_record_stays_compressed_only_in_a_file_of_version_2() {
+        let change = Change::Image(Bytes::from(vec![7; 4_000]));
+        let entry = |change| {
+            let header = RecordHeader {
+                lsn: Lsn(99),
+                previous: Lsn(0),
+                epoch: VolumeEpoch(1),
+                consistency_point: true,
+            };
+            RedoEntry::Record(Record {
+                header,
+                page: PageId(0),
+                change,
+            })
+        };
+        for (compresses, version) in [(false, 1), (true, 2)] {
+            let mut bytes = Vec::new();
+            let header = RedoHeader {
+                compresses,
+                after: Lsn(0),
+                ..header()
+            };
+            RedoWriter::new(&mut bytes, &header)
+                .unwrap()
+                .put(&entry(change.clone().compressed()))
+                .unwrap();
+            assert_eq!((bytes[8], bytes.len() < 4_000), (version, compresses));
+            assert_eq!(
+                RedoReader::new(&bytes[..]).unwrap().next_entry().unwrap(),
+                Some(entry(change.clone()))
+            );
+        }
     }
 
     #[test]

@@ -187,7 +187,9 @@ fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
 fn check_record(record: &Record, page_bytes: u32) -> Result<(), StoreError> {
     let page_bytes = page_bytes as usize;
     let fits = match &record.change {
-        Change::Mark | Change::Discard => true,
+        // Compressed spans are checked when they are applied, so that commits do not pay for it.
+        Change::Mark | Change::Discard | Change::CompressedSpans(_) => true,
+        Change::CompressedImage(bytes) => bytes.plain_bytes() <= page_bytes,
         Change::Image(bytes) => bytes.len() <= page_bytes,
         Change::Spans(spans) => spans
             .iter()

@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bytes::BytesMut;
-
-use crate::protocol::{Change, Lsn, PageId, Record, SegmentId};
+use crate::protocol::{Change, Compressed, Lsn, PageId, Record, SegmentId, without_zeros};
 
 use super::error::StoreError;
 use super::kept::{Keep, Kept};
-use super::layers::Found;
-use super::page_store::{Batch, Meta, SupersededKey, with_zeros, without_zeros};
+use super::page_store::{Batch, Meta, SupersededKey, with_zeros};
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
 
@@ -62,6 +59,9 @@ impl SegmentStore {
             // With the queue, so that no discard is between its check and its effect.
             let _queue = self.log().queue();
             let mut index = segment.index();
+            if !index.has_pages() {
+                return Err(StoreError::Refused("records into pages that are not there"));
+            }
             let target = index.last_up_to(up_to);
             index.coalescing_to = index.coalescing_to.max(target);
             index.keep(keep.from.min(target), &keep.points);
@@ -113,34 +113,29 @@ impl SegmentStore {
         kept: &Kept,
     ) -> Result<(), StoreError> {
         let store = &self.inner.pages;
-        let (layers, page_bytes) = (pages.segment.layers(), pages.segment.page_bytes);
+        let layers = pages.segment.layers();
         let found = store.newest_in(&layers, page, Lsn(u64::MAX));
         let found = self.log().progress.sound(found)?;
         let base = found.as_ref().map_or(Lsn(0), |found| found.version.lsn);
         // What another segment sees, too, is neither removed nor superseded.
         let own = found.as_ref().filter(|found| found.is_own);
         let mut before = own.map(|found| (found.version.lsn, found.version.len));
-        let mut records = records.iter().filter(|r| r.header.lsn > base).peekable();
-        let starts_anew =
-            |record: &&Record| matches!(record.change, Change::Image(_) | Change::Discard);
-        let bytes = match found {
-            Some(Found { version, .. }) if !records.peek().is_some_and(starts_anew) => {
-                version.sound(&pages.segment.id)?.1
-            }
-            _ => bytes::Bytes::new(),
-        };
-        let mut image: BytesMut = with_zeros(&bytes, page_bytes);
-        while let Some(record) = records.next() {
-            let lsn = record.header.lsn;
-            if !record.change.apply(&mut image) {
-                return Err(pages.segment.bad_record(lsn));
-            }
-            // Who reads sees the last of these only.
-            let next = records.peek().map(|next| next.header.lsn);
-            if next.is_some_and(|next| !kept.needs(lsn, next)) {
-                continue;
-            }
-            before = self.add_version(pages, page, before, lsn, without_zeros(&image), kept)?;
+        let records = &records[records.partition_point(|record| record.header.lsn <= base)..];
+        let mut previous: Option<Compressed> = None;
+        // Readers see only the result of each run.
+        for run in records.chunk_by(|one, next| !kept.needs(one.header.lsn, next.header.lsn)) {
+            let lsn = run[run.len() - 1].header.lsn;
+            let start = run.iter().rposition(|record| record.change.replaces_page());
+            let under = match (start, &previous, &found) {
+                (None, Some(previous), _) => previous
+                    .plain()
+                    .ok_or_else(|| pages.segment.bad_record(lsn))?,
+                (None, None, Some(found)) => self.content(pages.segment, &found.version)?,
+                _ => bytes::Bytes::new(),
+            };
+            let bytes = result_of(pages.segment, &under, &run[start.unwrap_or(0)..])?;
+            previous = Some(bytes.clone());
+            before = self.add_version(pages, page, before, lsn, bytes, kept)?;
         }
         Ok(())
     }
@@ -152,7 +147,7 @@ impl SegmentStore {
         page: PageId,
         before: Option<(Lsn, u64)>,
         lsn: Lsn,
-        bytes: &[u8],
+        bytes: Compressed,
         kept: &Kept,
     ) -> Result<Option<(Lsn, u64)>, StoreError> {
         let store = &self.inner.pages;
@@ -160,7 +155,7 @@ impl SegmentStore {
         let number = layers.own;
         let before = match before {
             Some((old, len)) if !kept.needs(old, lsn) => {
-                store.remove(&mut pages.batch, number, page, old);
+                pages.batch.remove(number, page, old);
                 pages.removed += len;
                 None
             }
@@ -171,16 +166,17 @@ impl SegmentStore {
             None => None,
         };
         let is_below = || self.log().progress.sound(store.is_below(&layers, page));
-        if bytes.is_empty() && !is_below()? {
+        let len = bytes.plain_bytes() as u64;
+        if len == 0 && !is_below()? {
             // Without a row the page is zeros. A row is needed only to hide an older version, and goes with that.
             if before.is_none() && kept.points.is_empty() {
                 return Ok(None);
             }
             store.supersede(&mut pages.batch, number, lsn, page, lsn, 0);
         }
-        store.put(&mut pages.batch, number, page, lsn, bytes);
-        pages.added += bytes.len() as u64;
-        Ok(Some((lsn, bytes.len() as u64)))
+        pages.batch.put(number, page, lsn, bytes);
+        pages.added += len;
+        Ok(Some((lsn, len)))
     }
 
     /// Removes some versions that nobody can read; where to go on, if anywhere.
@@ -233,10 +229,30 @@ impl SegmentStore {
         };
         let store = &self.inner.pages;
         store.put_meta(&mut pages.batch, segment.number, &meta);
-        self.log().progress.sound(pages.batch.commit())?;
+        self.log().progress.sound(store.commit(pages.batch))?;
         segment.stored_bytes.store(stored, Ordering::Relaxed);
         Ok(())
     }
+}
+
+/// The page that these records make of `under`. A compressed image goes into its file as it came from the writer.
+fn result_of(
+    segment: &Segment,
+    under: &[u8],
+    records: &[Record],
+) -> Result<Compressed, StoreError> {
+    if let [only] = records
+        && let Change::CompressedImage(bytes) = &only.change
+    {
+        return Ok(bytes.clone());
+    }
+    let mut image = with_zeros(under, segment.page_bytes);
+    for record in records {
+        if !record.change.apply(&mut image) {
+            return Err(segment.bad_record(record.header.lsn));
+        }
+    }
+    Ok(Compressed::of(without_zeros(&image)))
 }
 
 /// The next records to be applied.

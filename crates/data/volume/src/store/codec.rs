@@ -12,12 +12,14 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::protocol::{
-    Change, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, Span, VolumeEpoch, VolumeId,
+    Change, Compressed, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, VolumeEpoch,
+    VolumeId, get_spans, put_spans,
 };
 
 use super::entry::Damage;
 
-pub(super) const FILE_VERSION: u32 = 1;
+/// Version 2 adds compressed records. Files of version 1 are read unchanged.
+pub(super) const FILE_VERSION: u32 = 2;
 pub(super) const FILE_HEADER_BYTES: usize = 64;
 pub(super) const BATCH_HEADER_BYTES: usize = 20;
 pub(super) const FRAME_HEADER_BYTES: usize = 20;
@@ -172,6 +174,8 @@ const MARK: u8 = 0;
 const SPANS: u8 = 1;
 const IMAGE: u8 = 2;
 const DISCARD: u8 = 3;
+const COMPRESSED_IMAGE: u8 = 4;
+const COMPRESSED_SPANS: u8 = 5;
 
 pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
     out.put_u64_le(record.header.lsn.0);
@@ -188,12 +192,15 @@ pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
         }
         Change::Spans(spans) => {
             out.put_u8(SPANS);
-            for span in spans {
-                out.put_u32_le(span.offset);
-                let len = u32::try_from(span.bytes.len()).expect("a span lies within a page");
-                out.put_u32_le(len);
-                out.put_slice(&span.bytes);
-            }
+            put_spans(out, spans);
+        }
+        Change::CompressedImage(bytes) => {
+            out.put_u8(COMPRESSED_IMAGE);
+            out.put_slice(&bytes.0);
+        }
+        Change::CompressedSpans(bytes) => {
+            out.put_u8(COMPRESSED_SPANS);
+            out.put_slice(&bytes.0);
         }
     }
 }
@@ -219,6 +226,8 @@ pub(crate) fn get_record(mut bytes: Bytes) -> Option<Record> {
         DISCARD => Change::Discard,
         IMAGE => Change::Image(bytes),
         SPANS => Change::Spans(get_spans(bytes)?),
+        COMPRESSED_IMAGE => Change::CompressedImage(Compressed(bytes)),
+        COMPRESSED_SPANS => Change::CompressedSpans(Compressed(bytes)),
         _ => return None,
     };
     Some(Record {
@@ -226,20 +235,6 @@ pub(crate) fn get_record(mut bytes: Bytes) -> Option<Record> {
         page,
         change,
     })
-}
-
-fn get_spans(mut bytes: Bytes) -> Option<Vec<Span>> {
-    let mut spans = Vec::new();
-    while bytes.has_remaining() {
-        let offset = bytes.try_get_u32_le().ok()?;
-        let len = bytes.try_get_u32_le().ok()? as usize;
-        if bytes.len() < len {
-            return None;
-        }
-        let bytes = bytes.split_to(len);
-        spans.push(Span { offset, bytes });
-    }
-    Some(spans)
 }
 
 pub(super) fn put_create(out: &mut Vec<u8>, segment: &SegmentId, page_bytes: u32) {
@@ -291,6 +286,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::protocol::Span;
 
     fn record() -> impl Strategy<Value = Record> {
         let bytes = || proptest::collection::vec(any::<u8>(), 0..50).prop_map(Bytes::from);

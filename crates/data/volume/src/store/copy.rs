@@ -5,17 +5,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, PageId, SegmentId};
+use crate::protocol::{Compressed, Lsn, PageId, SegmentId, without_zeros};
 
 use super::error::StoreError;
 use super::layers::{Layers, is_unmoved};
-use super::page_store::{Version, with_zeros, without_zeros};
+use super::page_store::{Version, with_zeros};
 use super::read::check_age;
-use super::segment::Segment;
+use super::segment::{Segment, UNREADABLE};
 use super::segment_store::SegmentStore;
-
-/// Where reads begin while there is nothing to read.
-const UNREADABLE: Lsn = Lsn(u64::MAX);
 
 /// Pages in their newest versions, and where to go on; none at the end.
 pub type PagesPart = (Vec<(PageId, Lsn, Bytes)>, Option<PageId>);
@@ -24,7 +21,7 @@ pub type PagesPart = (Vec<(PageId, Lsn, Bytes)>, Option<PageId>);
 pub type Scrubbed = (Vec<(PageId, Lsn)>, Option<PageId>);
 
 impl SegmentStore {
-    /// Puts a version of a page there as a peer has it: while a segment is filled, or to mend a page. Records of the page at
+    /// Puts a version of a page there as a peer has it: to mend a page. Records of the page at
     /// or below `lsn` are in it. Unless it takes the place of the very version that is damaged, reads of the segment begin at
     /// `lsn` from then on. It is on disk once [`SegmentStore::set_base`] or a later truncation of the log has returned.
     /// Blocks on disks.
@@ -60,7 +57,7 @@ impl SegmentStore {
                 store.supersede(&mut pages.batch, own, by, page, lsn, len);
             }
             if version.lsn < lsn && !replaces {
-                store.remove(&mut pages.batch, own, page, version.lsn);
+                pages.batch.remove(own, page, version.lsn);
                 pages.removed += version.len;
             }
         }
@@ -72,9 +69,63 @@ impl SegmentStore {
             (index.coalesced_to, index.oldest())
         };
         let bytes = without_zeros(bytes);
-        store.put(&mut pages.batch, own, page, lsn, bytes);
+        pages.batch.put(own, page, lsn, Compressed::of(bytes));
         pages.added += bytes.len() as u64;
         self.commit(pages, coalesced_to, oldest)
+    }
+
+    /// The version that a peer's page as of `at` is, if it can take the place of a damaged one: no later one is stored.
+    /// Blocks on disks.
+    ///
+    /// # Errors
+    /// When the segment is unknown or the store has stopped.
+    pub fn version_to_mend(
+        &self,
+        segment: &SegmentId,
+        page: PageId,
+        damaged: Lsn,
+        at: Lsn,
+    ) -> Result<Option<Lsn>, StoreError> {
+        let segment = self.segment(segment)?;
+        let changed = segment
+            .index()
+            .of_page(page, at)
+            .last()
+            .map(|slot| slot.header.lsn);
+        let stored =
+            self.log()
+                .progress
+                .sound(self.inner.pages.newest_in(&segment.layers(), page, at))?;
+        let is_newest = stored.is_some_and(|stored| stored.version.lsn == damaged);
+        Ok(is_newest.then(|| changed.unwrap_or_default().max(damaged)))
+    }
+
+    /// Adds pages of a peer after [`SegmentStore::clear_pages`], each of them once. Blocks on disks.
+    ///
+    /// # Errors
+    /// When the segment has pages or is unknown, a page is too long, or the store has stopped.
+    pub fn fill(
+        &self,
+        segment: &SegmentId,
+        copied: &[(PageId, Lsn, Bytes)],
+    ) -> Result<(), StoreError> {
+        let segment = self.segment(segment)?;
+        let _one = segment.pages();
+        if segment.index().has_pages() {
+            return Err(StoreError::Refused("a copy into a segment that has pages"));
+        }
+        let mut pages = self.page_batch(&segment);
+        let own = segment.layers().own;
+        for (page, lsn, bytes) in copied {
+            if bytes.len() > segment.page_bytes as usize {
+                return Err(StoreError::Refused("a page of that length"));
+            }
+            let bytes = without_zeros(bytes);
+            pages.batch.put(own, *page, *lsn, Compressed::of(bytes));
+            pages.added += bytes.len() as u64;
+        }
+        let coalesced_to = segment.index().coalesced_to;
+        self.commit(pages, coalesced_to, UNREADABLE)
     }
 
     fn versions_of(&self, layer: u32, page: PageId) -> Result<Vec<Version>, StoreError> {
@@ -130,7 +181,7 @@ impl SegmentStore {
             }
             let page = version.page;
             last = Some(page);
-            let (lsn, bytes) = version.sound(&segment.id)?;
+            let (lsn, bytes) = (version.lsn, self.content(segment, &version)?);
             if !bytes.is_empty() {
                 found.push((page, lsn, with_zeros(&bytes, segment.page_bytes).freeze()));
                 bytes_left = bytes_left.saturating_sub(segment.page_bytes as usize);
@@ -154,19 +205,60 @@ impl SegmentStore {
                 return Err(StoreError::Refused("a base below what is coalesced"));
             }
             index.coalescing_to = index.coalescing_to.max(lsn);
-            index.begin_at(lsn);
-            index.oldest()
+            if index.has_pages() {
+                index.oldest().max(lsn)
+            } else {
+                lsn
+            }
         };
         self.commit(self.page_batch(&segment), lsn, oldest)?;
         self.log().progress.sound(self.inner.pages.persist())?;
         let mut index = segment.index();
         index.set_coalesced(lsn);
         index.set_gone(lsn);
+        index.set_base(lsn, oldest);
         Ok(())
     }
 
-    /// Removes all pages of the segment and makes it as good as new but for its state and the records above what was
-    /// coalesced: to be called before it is filled from a peer, also when an earlier filling did not end. Blocks on disks.
+    /// Whether the segment is here, and keeps pages beside its log.
+    #[must_use]
+    pub fn has_pages(&self, segment: &SegmentId) -> bool {
+        self.segment(segment)
+            .is_ok_and(|segment| segment.index().has_pages())
+    }
+
+    /// Lets a segment without pages drop its records up to `lsn`, which another segment of this store has coalesced. Both
+    /// changes reach the disk in that order. Blocks on disks.
+    ///
+    /// # Errors
+    /// When the segment has pages or is unknown, or the store has stopped.
+    pub fn release_records(&self, segment: &SegmentId, lsn: Lsn) -> Result<(), StoreError> {
+        let segment = self.segment(segment)?;
+        let _one = segment.pages();
+        let (lsn, is_linked) = {
+            let _queue = self.log().queue();
+            let mut index = segment.index();
+            if index.has_pages() {
+                return Err(StoreError::Refused("dropping records that pages need"));
+            }
+            index.coalescing_to = index.coalescing_to.max(lsn);
+            (lsn.max(index.coalesced_to), index.is_linked_to(lsn))
+        };
+        self.commit(self.page_batch(&segment), lsn, UNREADABLE)?;
+        if !is_linked {
+            // The segment will report a chain that its own log cannot bring back after a crash.
+            self.log().progress.sound(self.inner.pages.persist())?;
+        }
+        let mut index = segment.index();
+        index.set_coalesced(lsn);
+        if !is_linked {
+            index.set_gone(lsn);
+        }
+        Ok(())
+    }
+
+    /// Removes all pages of the segment. It keeps its log, and serves no page until [`SegmentStore::set_base`] ends a filling,
+    /// also after a restart. Blocks on disks.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
@@ -174,18 +266,11 @@ impl SegmentStore {
         let segment = self.segment(segment)?;
         let _layering = self.layering();
         let _one = segment.pages();
-        {
-            let mut index = segment.index();
-            let coalesced_to = index.coalesced_to;
-            index.set_gone(coalesced_to);
-            index.set_base(Lsn(0), UNREADABLE);
-        }
-        // Until all rows are gone, that one last, what is left of the pages is not read.
-        self.commit(self.page_batch(&segment), Lsn(0), UNREADABLE)?;
-        self.empty_layers(&segment)?;
+        segment.index().begin_at(UNREADABLE);
         segment.stored_bytes.store(0, Ordering::Relaxed);
-        segment.index().set_base(Lsn(0), Lsn(0));
-        Ok(())
+        let coalesced_to = segment.index().coalesced_to;
+        self.commit(self.page_batch(&segment), coalesced_to, UNREADABLE)?;
+        self.empty_layers(&segment, self.inner.pages.batch())
     }
 
     /// Reads up to `pages_max` pages from `from` on, all their versions, and says which are damaged, and where to go on; none
@@ -202,13 +287,14 @@ impl SegmentStore {
         let segment = self.segment(segment)?;
         self.attempt(|| {
             let layers = segment.layers();
-            let scrubbed = self.scrub_layers(&layers, from, pages_max)?;
+            let scrubbed = self.scrub_layers(&segment, &layers, from, pages_max)?;
             Ok(is_unmoved(&segment, &layers).then_some(scrubbed))
         })
     }
 
     fn scrub_layers(
         &self,
+        segment: &Segment,
         layers: &Layers,
         from: PageId,
         pages_max: usize,
@@ -225,11 +311,22 @@ impl SegmentStore {
                 seen += 1;
                 last = Some(version.page);
             }
-            if version.bytes.is_none() {
-                damaged.push((version.page, version.lsn));
+            match self.content(segment, &version) {
+                Ok(_) | Err(StoreError::TooOld { .. }) => {}
+                Err(StoreError::BadPage { .. }) => damaged.push((version.page, version.lsn)),
+                Err(e) => return Err(e),
             }
         }
         Ok((damaged, None))
+    }
+
+    /// Gives back some space of versions that are gone. False if there is none to give. Blocks on disks.
+    ///
+    /// # Errors
+    /// When the store has stopped.
+    pub fn reclaim(&self) -> Result<bool, StoreError> {
+        self.log().progress.check()?;
+        self.log().progress.sound(self.inner.pages.reclaim())
     }
 
     /// Gives back the room of segments that were dropped.

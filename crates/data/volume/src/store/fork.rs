@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
-use crate::protocol::{Lsn, PageId, SegmentId};
+use crate::protocol::{Compressed, Lsn, PageId, SegmentId};
 
 use super::error::StoreError;
 use super::layers::Layers;
-use super::page_store::{Meta, Version};
+use super::page_store::{Batch, Meta, Version};
 use super::segment::Segment;
 use super::segment_store::SegmentStore;
 
@@ -83,7 +83,7 @@ impl SegmentStore {
         if source.index().dropped || copy.index().dropped {
             return Err(StoreError::UnknownSegment(source.id.clone()));
         }
-        self.log().progress.sound(batch.commit())?;
+        self.log().progress.sound(store.commit(batch))?;
         self.log().progress.sound(store.persist())?;
         source.set_layers(of_source);
         copy.set_layers(of_copy);
@@ -123,7 +123,7 @@ impl SegmentStore {
         let store = &self.inner.pages;
         let mut batch = store.batch();
         store.put_layers(&mut batch, segment.number, &after);
-        self.log().progress.sound(batch.commit())?;
+        self.log().progress.sound(store.commit(batch))?;
         self.log().progress.sound(store.persist())?;
         segment.set_layers(after);
         self.sweep_layers()?;
@@ -169,12 +169,14 @@ impl SegmentStore {
             let lowest = own.last().map(|own| own.lsn);
             // Who reads below the own versions still needs it.
             let is_needed = lowest.is_none_or(|lowest| kept.needs(version.lsn, lowest));
-            if !is_needed || (version.len == 0 && !hides && own.is_empty()) {
+            if !is_needed || (version.is_zeros() && !hides && own.is_empty()) {
                 continue;
             }
             let page = version.page;
-            let (lsn, bytes) = version.sound(&segment.id)?;
-            store.put(&mut pages.batch, layers.own, page, lsn, &bytes);
+            let (lsn, bytes) = (version.lsn, self.content(segment, &version)?);
+            pages
+                .batch
+                .put(layers.own, page, lsn, Compressed::of(&bytes));
             if let Some(by) = lowest {
                 let len = bytes.len() as u64;
                 store.supersede(&mut pages.batch, layers.own, by, page, lsn, len);
@@ -186,20 +188,24 @@ impl SegmentStore {
     }
 
     /// Removes all that is stored of the segment's pages, and what lay below them if nobody else has it. Called with the rights
-    /// to change layers and to write its pages.
-    pub(super) fn empty_layers(&self, segment: &Segment) -> Result<(), StoreError> {
+    /// to change layers and to write its pages. `batch` takes effect once the segment has no page left.
+    pub(super) fn empty_layers(
+        &self,
+        segment: &Segment,
+        mut batch: Batch,
+    ) -> Result<(), StoreError> {
         let (store, progress) = (&self.inner.pages, &self.log().progress);
         let number = segment.number;
         let shares = segment.layers().own != number || progress.sound(store.is_layer(number))?;
         if !shares {
-            return progress.sound(store.remove_segment(number));
+            progress.sound(store.remove_pages(number))?;
+            store.remove_layers(&mut batch, number);
+            return progress.sound(store.commit(batch));
         }
         // Its own number may be somebody's layer.
         let layers = Layers::own(progress.sound(store.free_layer())?);
-        let mut batch = store.batch();
         store.put_layers(&mut batch, number, &layers);
-        store.remove_meta(&mut batch, number);
-        progress.sound(batch.commit())?;
+        progress.sound(store.commit(batch))?;
         segment.set_layers(layers);
         self.sweep_layers()
     }

@@ -1,9 +1,9 @@
-//! The segments of one node: their records in one log, their pages in one database.
+//! The segments of one node: their records in one log, their pages in files with one index.
 //!
 //! ```text
 //!  append ─┐                                   ┌─ records, headers (gossip)
 //!  append ─┼─► queue ─► batch, one sync ─► log ┤
-//!  append ─┘      (one thread)                 └─ coalesce ─► pages (fjall) ─► read_page, pages
+//!  append ─┘      (one thread)                 └─ coalesce ─► page files    ─► read_page, pages
 //!                                                    └─► log files that nothing needs are removed
 //! ```
 //!
@@ -16,12 +16,12 @@
 //! - [`SegmentStore::coalesce`] applies records to pages and truncates the log. Nothing of this happens by itself: the caller
 //!   calls it for each segment every now and then.
 //! - A segment that a peer's log cannot fill is filled from its pages: [`SegmentStore::clear_pages`], then
-//!   [`SegmentStore::put_page`] with what the peer's [`SegmentStore::pages`] gives, then [`SegmentStore::set_base`] with the
+//!   [`SegmentStore::fill`] with what the peer's [`SegmentStore::pages`] gives, then [`SegmentStore::set_base`] with the
 //!   peer's coalesced LSN from when the copy began, then records from there on.
 //! - `append`, `synced`, `headers`, `extent` and `usage` do not block on disks. All else does: from a task, call it through
 //!   `tokio::task::spawn_blocking`.
 //!
-//! Owns the folder: `log/` and `pages/`. Must not know quorums, completeness, epochs beyond comparing them: the caller says
+//! Owns the folder: `log/`, `page-files/` and their index `pages/`. Must not know quorums, completeness, epochs beyond comparing them: the caller says
 //! which records are void, what may be coalesced, and who reads where.
 //!
 //! Invariants

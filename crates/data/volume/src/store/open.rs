@@ -30,7 +30,7 @@ impl SegmentStore {
     ) -> Result<(SegmentStore, Vec<FoundSegment>), StoreError> {
         std::fs::create_dir_all(folder)?;
         // The database's lock also keeps others from the log.
-        let pages = PageStore::open(&folder.join("pages"), options.page_cache_bytes)?;
+        let pages = PageStore::open(folder, &options)?;
         let files = LogFiles::open(&folder.join("log"))?;
         let (tail, replayed, damaged) = read_log(&files)?;
         let joined = join(&pages, replayed, damaged)?;
@@ -51,8 +51,14 @@ impl SegmentStore {
         // Only when the damage is in the log.
         for segment in store.all_segments() {
             if joined.pages_lost.contains(&segment.number) {
-                store.empty_layers(&segment)?;
+                let mut batch = store.inner.pages.batch();
+                store.inner.pages.remove_meta(&mut batch, segment.number);
+                store.empty_layers(&segment, batch)?;
             }
+        }
+        for segment in store.segments().iter().filter(|id| !store.has_pages(id)) {
+            // A removal or a filling may have been cut short.
+            store.clear_pages(segment)?;
         }
         store.sweep_layers()?;
         Ok((store, joined.found))

@@ -17,7 +17,9 @@ pub struct Options {
     /// Bytes of records that are kept in memory; others are read back from the log. What waits to be written is in memory
     /// in any case, up to [`QUEUE_BYTES_MAX`].
     pub record_cache_bytes_max: u64,
-    /// Memory for blocks of pages.
+    /// A page file that has more bytes takes no further pages.
+    pub page_file_bytes: u64,
+    /// Memory for blocks of the index of pages.
     pub page_cache_bytes: u64,
     /// What is broken on purpose.
     pub faults: Arc<Faults>,
@@ -29,6 +31,7 @@ impl Default for Options {
             log_file_bytes: 64 << 20,
             log_bytes_kept: 256 << 20,
             record_cache_bytes_max: 64 << 20,
+            page_file_bytes: 16 << 20,
             page_cache_bytes: 64 << 20,
             faults: Arc::default(),
         }

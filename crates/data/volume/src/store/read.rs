@@ -10,7 +10,7 @@ use super::codec::{get_record, open_frame};
 use super::entry::{Extent, Following, Usage};
 use super::error::StoreError;
 use super::layers::is_unmoved;
-use super::page_store::with_zeros;
+use super::page_store::{Version, with_zeros};
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
 
@@ -45,13 +45,14 @@ impl SegmentStore {
         let progress = &self.log().progress;
         let layers = segment.layers();
         let found = progress.sound(self.inner.pages.newest_in(&layers, page, at))?;
+        let found = found.map(|found| (found.version.lsn, self.content(segment, &found.version)));
         if !is_unmoved(segment, &layers) {
             return Ok(None);
         }
         // Versions are removed only after `oldest` was raised.
         check_age(segment, at)?;
         let (base, bytes) = match found {
-            Some(found) => found.version.sound(&segment.id)?,
+            Some((base, bytes)) => (base, bytes?),
             None => (Lsn(0), Bytes::new()),
         };
         let mut image = with_zeros(&bytes, segment.page_bytes);
@@ -149,6 +150,17 @@ impl SegmentStore {
             kept_bytes: index.kept_bytes,
             page_bytes,
         })
+    }
+
+    /// The bytes of a version.
+    pub(super) fn content(
+        &self,
+        segment: &Segment,
+        version: &Version,
+    ) -> Result<Bytes, StoreError> {
+        self.log()
+            .progress
+            .sound(self.inner.pages.content(&segment.id, version))
     }
 
     /// The record that the slot stands for; none when its log file was removed meanwhile.

@@ -100,7 +100,7 @@ pub(super) fn replay(
 /// The header of a file; none when it is damaged.
 pub(super) fn header_of(contents: &Bytes, start: u64) -> Result<Option<FileHeader>, StoreError> {
     match FileHeader::decode(contents) {
-        Some(header) if header.version != FILE_VERSION => Err(StoreError::Version {
+        Some(header) if !(1..=FILE_VERSION).contains(&header.version) => Err(StoreError::Version {
             what: "a log file",
             version: header.version,
         }),

@@ -24,6 +24,9 @@ use super::error::StoreError;
 use super::kept::Kept;
 use super::layers::Layers;
 
+/// Where reads begin in a segment that has no pages.
+pub(super) const UNREADABLE: Lsn = Lsn(u64::MAX);
+
 /// One segment of the node.
 pub(super) struct Segment {
     pub(super) id: SegmentId,
@@ -126,6 +129,8 @@ pub(super) struct Index {
     pub(super) coalescing_to: Lsn,
     /// What can be read.
     kept: Kept,
+    /// The last record at or below each point that is kept. A view holds its volume's LSN, and reads a group as of that record.
+    tails: BTreeMap<Lsn, Lsn>,
     pub(super) gone_to: Lsn,
     /// Bytes of the frames above `coalesced_to`, and of those at or below.
     pub(super) waiting_bytes: u64,
@@ -238,6 +243,17 @@ impl Index {
         self.set_gone(lsn);
     }
 
+    /// Whether the records above `coalesced_to` reach `to` without a gap.
+    pub(super) fn is_linked_to(&self, to: Lsn) -> bool {
+        let headers = self.above(self.coalesced_to).map(|slot| slot.header);
+        let last = headers
+            .take_while(|header| header.lsn <= to)
+            .try_fold(self.coalesced_to, |last, header| {
+                (header.previous == last).then_some(header.lsn)
+            });
+        last >= Some(to)
+    }
+
     /// Nothing is left but the state.
     pub(super) fn clear(&mut self) {
         self.records.clear();
@@ -272,7 +288,19 @@ impl Index {
 
     /// Reads begin at `from`, but for those at points that are kept.
     pub(super) fn keep(&mut self, from: Lsn, points: &[Lsn]) {
-        self.kept.advance(from, points);
+        self.tails.retain(|point, _| points.contains(point));
+        for point in points
+            .iter()
+            .filter(|point| (self.coalesced_to..from).contains(point))
+        {
+            self.tails.insert(*point, self.last_up_to(*point));
+        }
+        let read: Vec<Lsn> = points.iter().chain(self.tails.values()).copied().collect();
+        self.kept.advance(from, &read);
+    }
+
+    pub(super) fn has_pages(&self) -> bool {
+        self.kept.oldest != UNREADABLE
     }
 
     /// Reads begin here at the earliest.

@@ -2,19 +2,28 @@
 
 use bytes::Bytes;
 
-use crate::protocol::{Change, Span};
+use crate::protocol::{Change, Span, without_zeros};
 
 /// Bytes that are compared at once.
 const WORD: usize = 8;
+/// Bytes that are passed over at once while nothing differs.
+const BLOCK: usize = 16 * WORD;
 /// Words that did not change and are sent all the same between two that did: a span of its own costs as much.
 const JOINED_WORDS: usize = 2;
 
 /// The change from `before` to `after`, both whole pages; none when they are the same.
 pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
     assert_eq!(before.len(), after.len(), "pages are of one size");
+    assert!(after.len().is_multiple_of(WORD), "pages are whole words");
     let mut spans: Vec<(usize, usize)> = Vec::new();
-    let words = before.chunks(WORD).zip(after.chunks(WORD));
-    for (index, _) in words.enumerate().filter(|(_, (a, b))| a != b) {
+    let blocks = before.chunks(BLOCK).zip(after.chunks(BLOCK)).enumerate();
+    let words = blocks
+        .filter(|(_, (a, b))| a != b)
+        .flat_map(|(block, (a, b))| {
+            let words = a.as_chunks::<WORD>().0.iter().zip(b.as_chunks::<WORD>().0);
+            (block * (BLOCK / WORD)..).zip(words)
+        });
+    for (index, _) in words.filter(|(_, (a, b))| a != b) {
         match spans.last_mut() {
             Some((_, end)) if index <= *end + JOINED_WORDS => *end = index + 1,
             _ => spans.push((index, index + 1)),
@@ -44,10 +53,7 @@ pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
 
 /// The whole page, without the zeros at its end.
 pub(super) fn image(page: &Bytes) -> Change {
-    let end = page
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |i| i + 1);
+    let end = without_zeros(page).len();
     if end == 0 {
         Change::Discard
     } else {

@@ -33,11 +33,11 @@ impl GroupLog {
         self.bytes
     }
 
-    /// Whether anything follows this LSN.
-    pub(super) fn has_after(&self, sent: Lsn) -> bool {
+    /// The last record.
+    pub(super) fn last(&self) -> Lsn {
         self.records
             .back()
-            .is_some_and(|record| record.header.lsn > sent)
+            .map_or(Lsn(0), |record| record.header.lsn)
     }
 
     /// Records that follow this LSN, in their order, until there are enough bytes.
@@ -101,7 +101,7 @@ mod tests {
         assert!(log.bytes() <= RETAINED_BYTES_MAX);
         log.push(record(41, 1));
         log.trim(Lsn(2), Lsn(5));
-        assert!(log.has_after(Lsn(40)));
+        assert_eq!(log.last(), Lsn(41));
         assert_eq!(log.after(Lsn(38), usize::MAX).len(), 3);
     }
 }

@@ -3,6 +3,7 @@
 mod delta;
 mod group_log;
 mod open;
+mod outgoing;
 mod read;
 mod send;
 mod status;

@@ -3,10 +3,9 @@
 //! A node answers with how far each of its copies reaches on disk. After a failure a sender begins again where its copies
 //! stand; segments take what they have already for granted.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -18,7 +17,8 @@ use crate::calls::{ADOPT, APPEND, AdoptBy, AppendTo, Reached, SegmentError};
 use crate::layout::Place;
 use crate::pages::PagesError;
 use crate::protocol::{Adopt, Append, GroupIndex, Lsn, Refusal, SegmentId, VolumeId};
-use crate::writer::volume::{Sender, Shared};
+use crate::writer::outgoing::Sender;
+use crate::writer::volume::Shared;
 
 /// Calls under way to one node for one group.
 const CALLS_MAX: usize = 6;
@@ -48,36 +48,37 @@ struct Task {
 pub(super) fn arrange(shared: &Arc<Shared>) {
     let layout = shared.reading.layout();
     let mut inner = shared.lock();
-    let mut wanted: BTreeMap<(GroupIndex, Place), Vec<u32>> = BTreeMap::new();
-    for (index, group) in &layout.groups {
-        for (place, copies) in group.by_node() {
-            wanted.insert((*index, place), copies);
+    for (group, places) in &layout.groups {
+        let (wanted, senders) = (places.by_node(), inner.senders.entry(*group).or_default());
+        senders.retain(|place, sender| {
+            let stays = wanted.get(place) == Some(&sender.copies);
+            if !stays {
+                sender.task.abort();
+            }
+            stays
+        });
+        for (place, copies) in wanted {
+            senders.entry(place.clone()).or_insert_with(|| {
+                let bell = Arc::new(Notify::new());
+                let task = Task {
+                    shared: shared.clone(),
+                    volume: layout.volume.clone(),
+                    group: *group,
+                    place,
+                    copies: copies.clone(),
+                    bell: bell.clone(),
+                    sent: Lsn(0),
+                };
+                let task = tokio::spawn(task.run()).abort_handle();
+                Sender {
+                    copies,
+                    bell,
+                    task,
+                    due: Lsn(0),
+                    latency: Duration::ZERO,
+                }
+            });
         }
-    }
-    inner.senders.retain(|key, sender| {
-        let stays = wanted.get(key) == Some(&sender.copies);
-        if !stays {
-            sender.task.abort();
-        }
-        stays
-    });
-    for ((group, place), copies) in wanted {
-        let key = (group, place.clone());
-        if inner.senders.contains_key(&key) {
-            continue;
-        }
-        let bell = Arc::new(Notify::new());
-        let task = Task {
-            shared: shared.clone(),
-            volume: layout.volume.clone(),
-            group,
-            place,
-            copies: copies.clone(),
-            bell: bell.clone(),
-            sent: Lsn(0),
-        };
-        let task = tokio::spawn(task.run()).abort_handle();
-        inner.senders.insert(key, Sender { copies, bell, task });
     }
 }
 
@@ -128,8 +129,9 @@ impl Task {
     fn next(&mut self, even_empty: bool) -> Option<AppendTo> {
         let inner = self.shared.lock();
         let log = inner.logs.get(&self.group);
+        let due = inner.senders.get(&self.group)?.get(&self.place)?.due;
         let records = match log {
-            Some(log) if log.has_after(self.sent) => log.after(self.sent, BATCH_BYTES_MAX),
+            Some(log) if self.sent < due.min(log.last()) => log.after(self.sent, BATCH_BYTES_MAX),
             _ if even_empty => Vec::new(),
             _ => return None,
         };
@@ -162,7 +164,13 @@ impl Task {
                 shared
                     .caller
                     .call(&place.node, place.address, APPEND, &append, CALL_TIMEOUT);
+            let begun = Instant::now();
             let answer: Answer = call.await;
+            if answer.is_ok() && payload > 0 {
+                shared
+                    .lock()
+                    .note_latency(append.group, &place, begun.elapsed());
+            }
             // A node that is away is tried again and again: what nobody took was not sent.
             if answer.is_ok() {
                 let bytes = payload as u64 * copies;

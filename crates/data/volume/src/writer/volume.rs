@@ -13,29 +13,26 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use quorate_region::transport::Caller;
 
 use crate::ahead::ReadAhead;
-use crate::cache::PageCache;
-use crate::layout::{Layout, Place};
+use crate::layout::Layout;
 use crate::pages::{Content, PageWrite, Pages, PagesError, Point};
-use crate::protocol::{Change, GroupIndex, Lsn, Membership, PageId, Record, Writer};
+use crate::protocol::{Lsn, Membership, PageId, Writer};
 use crate::reading::Reading;
-use crate::writer::delta;
-use crate::writer::group_log::GroupLog;
+use crate::writer::outgoing::Outgoing;
 use crate::writer::send;
 
-/// Bytes of records from which senders are told without anybody waiting for a sync.
-const FLUSH_BYTES: usize = 64 << 10;
-/// Longest that records wait to be sent while nobody waits for them.
-const FLUSH_EVERY: Duration = Duration::from_millis(5);
-/// Bytes of records that may wait for a write quorum before whoever writes has to wait.
-const WAITING_BYTES_MAX: usize = 256 << 20;
+/// Longest that records wait to be sent to all nodes.
+const FLUSH_EVERY: Duration = Duration::from_millis(50);
+/// A quorum is late after so many times its usual time, but not before `LATE_MIN`. Then all nodes get the records.
+const LATE_FACTOR: u32 = 3;
+const LATE_MIN: Duration = Duration::from_millis(2);
 /// How long a write waits for the volume to grow.
 const GROW_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a sync waits before the log says for whom.
@@ -43,29 +40,9 @@ const TELL_AFTER: Duration = Duration::from_secs(5);
 /// Part of the last protection group that may be used before another one is asked for, in hundredths.
 const GROW_AT_PERCENT: u64 = 75;
 
-/// What changes while the volume is open.
-pub(super) struct Inner {
-    pub(super) core: Writer,
-    pub(super) logs: BTreeMap<GroupIndex, GroupLog>,
-    pub(super) senders: BTreeMap<(GroupIndex, Place), Sender>,
-    pub(super) cache: PageCache,
-    /// Why nothing can be written any more.
-    pub(super) ended: Option<PagesError>,
-    unflushed_bytes: usize,
-    /// Payload bytes of all records so far.
-    pub(super) payload_bytes: u64,
-}
-
-/// A sender's task and its bell.
-pub(super) struct Sender {
-    pub(super) copies: Vec<u32>,
-    pub(super) bell: Arc<Notify>,
-    pub(super) task: AbortHandle,
-}
-
 /// What all parts of an open volume share.
 pub(super) struct Shared {
-    inner: Mutex<Inner>,
+    inner: Mutex<Outgoing>,
     /// Rings when VDL rises, room is made, groups are added, or the volume ends.
     changed: Condvar,
     pub(super) caller: Arc<Caller>,
@@ -86,7 +63,7 @@ pub struct Volume {
 }
 
 impl Shared {
-    pub(super) fn lock(&self) -> MutexGuard<'_, Inner> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Outgoing> {
         self.inner.lock().expect("no holder panics")
     }
 
@@ -108,43 +85,6 @@ impl Shared {
     }
 }
 
-impl Inner {
-    pub(super) fn flush(&mut self) {
-        self.unflushed_bytes = 0;
-        for sender in self.senders.values() {
-            sender.bell.notify_one();
-        }
-    }
-
-    fn waiting_bytes(&self) -> usize {
-        self.logs.values().map(GroupLog::bytes).sum()
-    }
-
-    /// A copy says how far it reaches. True when VDL rises.
-    pub(super) fn reached(&mut self, group: GroupIndex, copy: u32, scl: Lsn) -> bool {
-        let rises = self.core.reached(group, copy, scl);
-        if let Some(log) = self.logs.get_mut(&group) {
-            log.trim(self.core.all_have(group), self.core.quorum_has(group));
-        }
-        rises
-    }
-
-    fn append(&mut self, page: PageId, change: Change, point: bool) -> Lsn {
-        let allocated = self.core.allocate(page, point);
-        let (group, header) = allocated.expect("room and groups were looked at before");
-        let record = Record {
-            header,
-            page,
-            change,
-        };
-        let bytes = record.change.payload_bytes();
-        self.unflushed_bytes += bytes;
-        self.payload_bytes += bytes as u64;
-        self.logs.entry(group).or_default().push(record);
-        header.lsn
-    }
-}
-
 impl Volume {
     pub(super) fn start(
         core: Writer,
@@ -152,16 +92,9 @@ impl Volume {
         reading: Reading,
         cached_pages_max: usize,
     ) -> Volume {
-        let groups = reading.layout().groups.len();
-        let inner = Inner {
-            core,
-            logs: BTreeMap::new(),
-            senders: BTreeMap::new(),
-            cache: PageCache::new(cached_pages_max),
-            ended: None,
-            unflushed_bytes: 0,
-            payload_bytes: 0,
-        };
+        let layout = reading.layout();
+        let groups = layout.groups.len();
+        let inner = Outgoing::new(core, &layout, cached_pages_max);
         let shared = Arc::new(Shared {
             inner: Mutex::new(inner),
             changed: Condvar::new(),
@@ -177,10 +110,7 @@ impl Volume {
         let flusher = tokio::spawn(async move {
             loop {
                 tokio::time::sleep(FLUSH_EVERY).await;
-                let mut inner = flushed.lock();
-                if inner.unflushed_bytes > 0 {
-                    inner.flush();
-                }
+                flushed.lock().flush();
             }
         });
         Volume {
@@ -194,6 +124,7 @@ impl Volume {
     pub fn set_layout(&self, layout: Layout) {
         {
             let mut inner = self.shared.lock();
+            inner.compresses = layout.compresses;
             for (index, group) in &layout.groups {
                 if inner.core.has_group(*index) {
                     inner
@@ -227,9 +158,9 @@ impl Volume {
     /// Waits until there is room for this many records and every group that they need is there.
     fn wait_for_room<'a>(
         &'a self,
-        mut inner: MutexGuard<'a, Inner>,
+        mut inner: MutexGuard<'a, Outgoing>,
         writes: &[PageWrite],
-    ) -> Result<MutexGuard<'a, Inner>, PagesError> {
+    ) -> Result<MutexGuard<'a, Outgoing>, PagesError> {
         let begun = Instant::now();
         loop {
             if let Some(why) = &inner.ended {
@@ -237,9 +168,7 @@ impl Volume {
             }
             let groups = writes.iter().map(|w| inner.core.group_of(w.page));
             let missing = groups.max().filter(|group| !inner.core.has_group(*group));
-            let has_room =
-                inner.core.room() >= writes.len() && inner.waiting_bytes() < WAITING_BYTES_MAX;
-            if missing.is_none() && has_room {
+            if missing.is_none() && inner.has_room_for(writes.len()) {
                 return Ok(inner);
             }
             if let Some(group) = missing {
@@ -251,7 +180,7 @@ impl Volume {
                 }
             }
             inner.flush();
-            let waited = self.shared.changed.wait_timeout(inner, FLUSH_EVERY * 20);
+            let waited = self.shared.changed.wait_timeout(inner, FLUSH_EVERY);
             inner = waited.expect("no holder panics").0;
         }
     }
@@ -279,7 +208,7 @@ impl Volume {
 
     /// Fetches pages that are to be changed in part and are not in memory.
     fn fetch_missing(&self, writes: &[PageWrite]) -> Result<(), PagesError> {
-        for write in writes.iter().filter(|write| self.is_partial(write)) {
+        for write in self.partial(writes) {
             if self.shared.lock().cache.get(write.page).is_none() {
                 self.read(write.page)?;
             }
@@ -287,31 +216,13 @@ impl Volume {
         Ok(())
     }
 
-    fn is_partial(&self, write: &PageWrite) -> bool {
-        match &write.content {
-            Content::Discard => false,
-            Content::Bytes { data, .. } => data.len() < self.page_bytes(),
-        }
-    }
-
-    /// What a write does to its page and what the page is afterwards; none when nothing changes.
-    fn changed(&self, inner: &mut Inner, write: &PageWrite) -> Option<(Change, Bytes)> {
-        let before = inner.cache.get(write.page);
-        let after = match (&write.content, &before) {
-            (Content::Discard, _) => Bytes::from(vec![0; self.page_bytes()]),
-            (Content::Bytes { data, .. }, _) if data.len() == self.page_bytes() => data.clone(),
-            (Content::Bytes { offset, data }, Some(before)) => {
-                let mut page = BytesMut::from(&before[..]);
-                page[*offset..*offset + data.len()].copy_from_slice(data);
-                page.freeze()
-            }
-            (Content::Bytes { .. }, None) => unreachable!("the page was fetched"),
-        };
-        let change = match before {
-            Some(before) => delta::between(&before, &after)?,
-            None => delta::image(&after),
-        };
-        Some((change, after))
+    /// The writes that build on what their page held before the unit.
+    fn partial<'a>(&self, writes: &'a [PageWrite]) -> impl Iterator<Item = &'a PageWrite> {
+        let page_bytes = self.page_bytes();
+        let firsts = writes
+            .chunk_by(|one, next| one.page == next.page)
+            .map(|of_page| &of_page[0]);
+        firsts.filter(move |write| matches!(&write.content, Content::Bytes { data, .. } if data.len() < page_bytes))
     }
 }
 
@@ -341,47 +252,30 @@ impl Pages for Volume {
         let mut inner = loop {
             self.fetch_missing(&writes)?;
             let mut inner = self.wait_for_room(self.shared.lock(), &writes)?;
-            let mut partial = writes.iter().filter(|write| self.is_partial(write));
+            let mut partial = self.partial(&writes);
             if partial.all(|write| inner.cache.get(write.page).is_some()) {
                 break inner;
             }
         };
-        let is_point = point == Point::Consistent;
-        let mut last: Option<PageId> = None;
-        // A record is flagged as a point only when it is known to be the unit's last one.
-        let mut waiting: Option<(PageId, Change)> = None;
-        for write in &writes {
-            let Some((change, after)) = self.changed(&mut inner, write) else {
-                continue;
-            };
-            if let Some((page, change)) = waiting.replace((write.page, change)) {
-                inner.append(page, change, false);
-            }
-            // The LSN that its record gets as the next one.
-            let lsn = inner.core.next();
-            inner.cache.written(write.page, after, lsn);
-            last = last.max(Some(write.page));
-        }
-        match waiting {
-            Some((page, change)) => drop(inner.append(page, change, is_point)),
-            None if is_point && inner.core.open().is_some() => {
-                inner.append(PageId(0), Change::Mark, true);
-            }
-            None => {}
-        }
-        if let Some(page) = last {
+        if let Some(page) = writes.iter().map(|write| write.page).max() {
             self.look_ahead(page);
         }
-        let vdl = inner.core.vdl();
-        inner.cache.trim(vdl);
-        if inner.unflushed_bytes >= FLUSH_BYTES {
-            inner.flush();
-        }
-        Ok(inner.core.last())
+        Ok(inner.write(writes, point))
     }
 
     fn sync(&self, lsn: Lsn) -> Result<(), PagesError> {
         let mut inner = self.shared.lock();
+        if inner.core.vdl() < lsn {
+            inner.awaited = inner.awaited.max(lsn);
+            let late = LATE_MIN.max(inner.flush_to_quorums() * LATE_FACTOR);
+            let waits = |inner: &mut Outgoing| inner.core.vdl() < lsn && inner.ended.is_none();
+            inner = self
+                .shared
+                .changed
+                .wait_timeout_while(inner, late, waits)
+                .expect("no holder panics")
+                .0;
+        }
         if inner.core.vdl() < lsn {
             inner.flush();
         }
@@ -430,7 +324,13 @@ impl Volume {
 impl Drop for Volume {
     fn drop(&mut self) {
         self.flusher.abort();
-        for sender in self.shared.lock().senders.values() {
+        for sender in self
+            .shared
+            .lock()
+            .senders
+            .values()
+            .flat_map(BTreeMap::values)
+        {
             sender.task.abort();
         }
     }

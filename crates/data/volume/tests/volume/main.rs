@@ -5,6 +5,7 @@
 
 mod forks;
 mod images;
+mod keepers;
 mod quorum;
 mod redo;
 mod support;

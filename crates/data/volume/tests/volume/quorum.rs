@@ -233,7 +233,7 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     region.wait_for(|status| status.scl >= vdl, 'c').await;
     drop(volume);
     region.kill('c');
-    region.damage('c', b"page 0020");
+    region.damage('c', "log", b"page 0020");
     region.revive('c').await;
     let next = region.open(2).await.unwrap();
     let next = blocking(move || {

@@ -187,7 +187,7 @@ async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
     redo.let_go().await;
     region.coalesce().await;
     let (volume, last) = fill(volume, b'c').await;
-    complete(&redo, last).await;
+    region.wait_for_all(last).await;
     region.coalesce().await;
     let complete = complete(&redo, last).await;
     let mut reading = redo.read(&complete, middle, UnixMillis::now()).await;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use quorate_volume::protocol::PageId;
 use quorate_volume::{Pages, PagesError, Point};
 
-use crate::support::{Region, blocking, bytes, put, starts_with};
+use crate::support::{PAGES_PER_GROUP, Region, blocking, bytes, put, starts_with};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_stays_at_its_point_while_the_writer_goes_on() {
@@ -151,4 +151,31 @@ async fn pages_read_ahead_are_never_older_than_what_was_written() {
         }
     };
     tokio::join!(writing, readers);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_view_of_several_groups_outlasts_coalescing() {
+    const PAGES: [u64; 2] = [0, PAGES_PER_GROUP];
+    let mut region = Region::start().await;
+    region.grow().await;
+    let volume = Arc::new(region.open(1).await.unwrap());
+    let write = async |text: &'static [u8]| {
+        let writer = volume.clone();
+        blocking(move || PAGES.map(|page| put(&writer, page, text))).await;
+        region.wait_for_all(volume.status().vdl).await;
+    };
+    write(b"before").await;
+    let view = region.view(7).await.unwrap();
+    for text in [b"second", b"third!"] {
+        write(text).await;
+        region.coalesce().await;
+    }
+    blocking(move || {
+        assert!(
+            PAGES
+                .iter()
+                .all(|page| starts_with(&view, *page, b"before"))
+        )
+    })
+    .await;
 }

@@ -146,6 +146,7 @@ mod tests {
     fn segment(copy: u32, letter: char, scl: Option<u64>) -> SegmentStatus {
         let node: NodeId = format!("us-east-1{letter}-1").parse().unwrap();
         SegmentStatus {
+            has_pages: None,
             copy,
             zone: node.zone(),
             node,

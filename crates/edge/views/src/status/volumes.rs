@@ -104,6 +104,8 @@ pub struct SegmentStatus {
     /// Its size: pages, without those that it shares with what it was cloned from, and log that is not in pages yet. None
     /// while it is away.
     pub bytes: Option<u64>,
+    /// Whether it keeps pages beside its log. One segment of a group does on each node. None while it is away.
+    pub has_pages: Option<bool>,
     /// Log of its group up to VDL that it lacks, in LSNs: at most so many records. None while it is away.
     pub behind: Option<u64>,
     /// Its state.
@@ -287,6 +289,9 @@ fn group_status(
         zone: place.node.zone(),
         scl: report.map(|r| r.scl),
         bytes: report.map(|r| r.bytes),
+        has_pages: report
+            .filter(|r| r.health != SegmentHealth::Lost)
+            .map(|r| !r.log_only),
         behind: report.map(|r| complete.0.saturating_sub(r.scl.0)),
         health: match report.map(|r| r.health) {
             None => Health::Away,
@@ -344,6 +349,7 @@ mod tests {
 
     fn told(copies: [(u32, u64); 2]) -> VolumeReport {
         let segment = |(copy, scl)| SegmentReport {
+            log_only: false,
             group: GroupIndex(0),
             copy,
             membership: MembershipEpoch(1),

@@ -47,6 +47,11 @@ impl Look {
         &self.stored.record
     }
 
+    /// The DB cluster identifier.
+    pub(super) fn cluster_id(&self) -> &str {
+        &self.stored.id
+    }
+
     /// The member's DB instance identifier.
     pub(super) fn name(&self) -> &str {
         &self.name

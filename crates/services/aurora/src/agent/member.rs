@@ -19,6 +19,7 @@ use crate::agent::engine::{Engine, Part, Server, Stop};
 use crate::agent::host::AuroraHost;
 use crate::agent::look::Look;
 use crate::agent::mount::{MountProcess, MountState};
+use crate::agent::moving::Moving;
 use crate::agent::opened;
 use crate::agent::storage::StorageWatch;
 use crate::decide::member::{EngineFacts, MemberFacts, MountFacts};
@@ -33,6 +34,8 @@ pub(super) struct Mount {
     pub(super) process: MountProcess,
     /// The epoch at which it writes; none when it reads.
     pub(super) at: Option<Epoch>,
+    /// Set while it serves the files of a reader that follows the volume.
+    pub(super) moving: Option<Moving>,
 }
 
 /// A member and what its driver keeps in mind between two looks.
@@ -45,7 +48,7 @@ pub(super) struct Member {
     /// The way to a source in another region.
     pub(super) relay: Option<Relay>,
     /// The engine ended by itself since the mount was made.
-    crashed: bool,
+    pub(super) crashed: bool,
     /// The last epoch at which mount or engine ended for good.
     pub(super) gave_up: Option<Epoch>,
     /// Whether roles and first database are known to be there.
@@ -132,7 +135,13 @@ impl Member {
             let Some(mut state) = state else {
                 return std::future::pending().await;
             };
-            let stage = |state: &MountState| (state.mounted.is_some(), state.ended.is_some());
+            let stage = |state: &MountState| {
+                (
+                    state.mounted.is_some(),
+                    state.ended.is_some(),
+                    state.volume.is_some(),
+                )
+            };
             let known = stage(&state.borrow());
             if known.1 || state.wait_for(|state| stage(state) != known).await.is_err() {
                 std::future::pending::<()>().await;
@@ -162,7 +171,8 @@ impl Member {
     /// with what it had noted itself.
     pub(super) fn notice_opened(&mut self, look: &Look) {
         let cluster = look.cluster();
-        if self.mount.is_none() && look.writes() && cluster.opened == Some(cluster.epoch) {
+        let has_opened = self.mount.as_ref().is_some_and(|mount| mount.at.is_some());
+        if !has_opened && look.writes() && cluster.opened == Some(cluster.epoch) {
             self.gave_up = cluster.opened;
         }
     }
@@ -174,6 +184,11 @@ impl Member {
             let state = state.borrow();
             if state.ended.is_some() {
                 MountFacts::Ended
+            } else if let Some(at) = mount.at.filter(|_| mount.moving.is_some()) {
+                match state.volume {
+                    Some(_) => MountFacts::Sealed { at },
+                    None => MountFacts::Opening { at: Some(at) },
+                }
             } else if state.mounted.is_some() {
                 MountFacts::Mounted { at: mount.at }
             } else {
@@ -196,6 +211,7 @@ impl Member {
             },
             crashed: self.crashed || self.is_of_another_version(look),
             gave_up: self.gave_up,
+            promotable: self.is_promotable(look),
             reboot: look.member().order.is_some() || self.is_promoted(look),
             upgrades: self.upgrading.as_ref().is_some_and(Upgrading::needs_data),
         }
@@ -230,6 +246,15 @@ impl Member {
         if !self.stop_engine(how).await {
             self.end_files().await;
             self.kill_engine().await;
+        }
+    }
+
+    /// Ends the engine so that it starts again. A reader whose files have moved on needs a new view for that.
+    pub(super) async fn end_for_restart(&mut self) {
+        if self.follows_volume() {
+            self.end_all(Stop::InOrder).await;
+        } else {
+            self.end_engine(Stop::InOrder).await;
         }
     }
 

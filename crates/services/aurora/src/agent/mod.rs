@@ -3,6 +3,7 @@
 //! Decides nothing about who writes: the record says so, and the volume's segments refuse whoever is not meant.
 
 mod backup;
+mod checkpoints;
 mod crash;
 mod driver;
 mod engine;
@@ -12,7 +13,9 @@ mod layout;
 mod look;
 mod member;
 mod mount;
+mod moving;
 mod opened;
+mod promotion;
 mod reader;
 mod replica;
 mod run;

@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -11,16 +12,19 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 
 use quorate_engines::EngineError;
+use quorate_rds::agent::StepError;
 use quorate_volume::VolumeStatus;
 use quorate_volume::protocol::Lsn;
 use quorate_volume_fs::fuse::take_away;
 
-use crate::mount::{MOUNT_COMMAND, MountNews, MountOrder, MountSpec};
+use crate::mount::{MOUNT_COMMAND, MountNews, MountOrder, MountSpec, MountStep};
 
 /// Orders that wait to be written to the process.
 const ORDERS_MAX: usize = 16;
 /// How long a mount process has to end once it is told to.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
+
+const ENDED: &str = "the mount process has ended";
 
 /// What a mount process has told so far.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -35,6 +39,8 @@ pub(super) struct MountState {
     pub(super) volume_at: Duration,
     /// Bytes of a reader's own pages.
     pub(super) overlay_bytes: u64,
+    /// The number and result of the newest step that is done.
+    done: Option<(u64, Result<(), String>)>,
     /// Why it is over.
     pub(super) ended: Option<String>,
 }
@@ -89,6 +95,13 @@ impl MountProcess {
         self.orders.clone()
     }
 
+    pub(super) fn steps(&self) -> MountSteps {
+        MountSteps {
+            orders: self.orders(),
+            state: self.state(),
+        }
+    }
+
     /// Kills the process, as a crash would. The mount stays, and gives errors to whoever uses it, until it is taken away.
     pub(super) fn crash(&mut self) {
         if let Err(e) = self.child.start_kill() {
@@ -113,6 +126,40 @@ impl MountProcess {
             tracing::error!(error = %e, "a mount process did not exit");
         }
         take_away(&self.mountpoint);
+    }
+}
+
+/// Orders the steps of a reader's mount.
+#[derive(Clone)]
+pub(super) struct MountSteps {
+    orders: mpsc::Sender<MountOrder>,
+    state: watch::Receiver<MountState>,
+}
+
+impl MountSteps {
+    /// Orders a step, and returns its number.
+    pub(super) async fn begin(&self, step: MountStep) -> Result<u64, StepError> {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        let sent = self.orders.send(MountOrder::Step(number, step)).await;
+        sent.map(|()| number)
+            .map_err(|_| StepError::Host(ENDED.to_owned()))
+    }
+
+    /// Orders a step, and waits for its result.
+    pub(super) async fn take(&self, step: MountStep) -> Result<(), StepError> {
+        let number = self.begin(step).await?;
+        let result = |state: &MountState| match (&state.ended, &state.done) {
+            (Some(why), _) => Some(Err(why.clone())),
+            (None, Some((done, result))) if *done == number => Some(result.clone()),
+            _ => None,
+        };
+        let mut state = self.state.clone();
+        let seen = state.wait_for(|state| result(state).is_some()).await;
+        let result = seen.ok().and_then(|state| result(&state));
+        result
+            .unwrap_or_else(|| Err(ENDED.to_owned()))
+            .map_err(StepError::Host)
     }
 }
 
@@ -142,7 +189,7 @@ async fn hear(stdout: ChildStdout, told: watch::Sender<MountState>) {
         }
     }
     told.send_modify(|state| {
-        let why = || String::from("the mount process has ended");
+        let why = || ENDED.to_owned();
         state.ended.get_or_insert_with(why);
     });
 }
@@ -156,6 +203,9 @@ fn take(state: &mut MountState, news: MountNews, at: Duration) {
             state.volume_at = at;
         }
         MountNews::Overlay(bytes) => state.overlay_bytes = bytes,
+        MountNews::Done(number, result) => {
+            state.done = state.done.take().max(Some((number, result)))
+        }
         MountNews::Ended { why, .. } => state.ended = Some(why),
     }
 }

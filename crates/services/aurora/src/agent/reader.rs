@@ -18,6 +18,7 @@ use quorate_rds::clusters::records;
 use crate::agent::engine::{Part, Server, Stop};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::agent::writer::forget_slots;
 
 /// How long a reader may be without a stream from a writer that serves before it is made anew.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,6 +28,7 @@ impl Member {
     /// know of old moments only, and may have shown one from before there was a whole database.
     pub(super) async fn start_reader(&mut self, look: &Look) -> Result<(), StepError> {
         let part = Part::Reads(writer_address(look));
+        forget_slots(&self.paths.data())?;
         let started = self.start_engine(look, part).await;
         if started.is_err() {
             self.end_all(Stop::AtOnce).await;
@@ -73,9 +75,9 @@ impl Member {
         if look.cluster().unwritable.is_some() && !following.streams {
             return self.read_alone(look, &server).await;
         }
-        if writer.is_none() {
+        let Some(writer) = writer else {
             return Ok(Progress::Waiting);
-        }
+        };
         if following.paused && self.leaves_as_outgrown(look, &server).await? {
             return Ok(Progress::Done);
         }
@@ -86,6 +88,7 @@ impl Member {
             return self.watch_stream(look).await;
         }
         self.silent_since = None;
+        self.keep_moving(look, &server, writer)?;
         self.keep_reading(look, &server).await
     }
 
@@ -101,7 +104,7 @@ impl Member {
         }
         tracing::info!(member = %look.name(), "the writer has higher limits than this reader: the reader restarts");
         look.change(&self.host, records::member_builds).await?;
-        self.end_engine(Stop::InOrder).await;
+        self.end_for_restart().await;
         Ok(true)
     }
 
@@ -133,12 +136,12 @@ impl Member {
         self.keep_parameters(look, server).await
     }
 
-    fn overlay_bytes(&self) -> u64 {
+    pub(super) fn overlay_bytes(&self) -> u64 {
         self.mount_state().map_or(0, |state| state.overlay_bytes)
     }
 
     fn is_overlay_full(&self) -> bool {
-        self.overlay_bytes() > self.host.config.overlay_bytes_max
+        self.overlay_bytes() > self.host.config.overlay_bytes_max && !self.has_moved_lately()
     }
 
     /// A reader whose own pages take much room begins again over a newer view, which has them. One after the other does, for

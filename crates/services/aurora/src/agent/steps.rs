@@ -19,6 +19,7 @@ use crate::agent::layout::layout_of;
 use crate::agent::look::Look;
 use crate::agent::member::{Member, Mount};
 use crate::agent::mount::MountProcess;
+use crate::agent::moving::Moving;
 use crate::agent::opened;
 use crate::decide::member::MemberStep;
 use crate::mount::{MountMode, MountSpec};
@@ -45,6 +46,9 @@ impl Member {
             MemberStep::LetGo => return self.let_go(look).await,
             MemberStep::GiveUp => self.give_up(look).await,
             MemberStep::MountWriter => self.mount_writer(look).await?,
+            MemberStep::Seal => self.seal(look).await?,
+            MemberStep::Promote => self.promote(look).await?,
+            MemberStep::Remount => self.remount(look).await,
             MemberStep::MountReader if self.rests() => {
                 self.tell_waiting(look, "the last mount was unusable");
                 return Ok(Progress::Waiting);
@@ -113,7 +117,7 @@ impl Member {
     }
 
     /// Ends what is left of the writer, and says so: the controller names another one, or another epoch.
-    async fn give_up(&mut self, look: &Look) {
+    pub(super) async fn give_up(&mut self, look: &Look) {
         let why = self.mount_state().and_then(|state| state.ended);
         let why = why.unwrap_or_else(|| String::from("the database engine has ended"));
         self.end_all(Stop::AtOnce).await;
@@ -132,16 +136,20 @@ impl Member {
         let mode = MountMode::Writer {
             epoch: VolumeEpoch(look.epoch().0),
             format: !look.cluster().created,
-            cache_bytes: self.host.config.cache_bytes,
         };
         prepare_folder(&self.host.base, &self.paths)?;
-        opened::write(self.paths.root(), look.epoch())?;
-        let opens = look.try_change(&self.host, None, records::volume_opened);
-        if !opens.await? {
-            // It was opened at this epoch, or somebody else writes by now: the next look sees it.
+        if !self.claim_epoch(look).await? {
             return Ok(());
         }
         self.start_mount(look, mode, Some(look.epoch())).await
+    }
+
+    /// Puts on record that the volume is opened at this epoch. False if it was before, or another member writes by now: the
+    /// next look sees that.
+    pub(super) async fn claim_epoch(&self, look: &Look) -> Result<bool, StepError> {
+        opened::write(self.paths.root(), look.epoch())?;
+        look.try_change(&self.host, None, records::volume_opened)
+            .await
     }
 
     /// Segments that were restarted know of an old moment to be complete. Beside a writer that runs its log leads on from
@@ -151,8 +159,9 @@ impl Member {
         let mode = MountMode::Reader {
             view: rand::rng().random(),
             overlay: self.overlay(),
-            cache_bytes: self.host.config.cache_bytes,
             alone,
+            // The writer of a replica cluster never ends its recovery, so its pages may go back at any time.
+            follows: look.engine().shares_files() && !alone && look.cluster().replicates.is_none(),
         };
         look.change(&self.host, records::member_builds).await?;
         prepare_folder(&self.host.base, &self.paths)?;
@@ -177,12 +186,14 @@ impl Member {
         std::fs::create_dir_all(&mountpoint)
             .map_err(quorate_engines::EngineError::io("make a mount point"))?;
         let layout = self.layout(look)?;
+        let moving = matches!(mode, MountMode::Reader { follows: true, .. }).then(Moving::new);
         let spec = MountSpec {
             identity: self.host.config.identity.clone(),
             node: base.config.node.clone(),
             mountpoint,
             owner: (base.account.uid(), base.account.gid()),
             layout: layout.clone(),
+            cache_bytes: self.host.config.cache_bytes,
             mode,
         };
         let log = self.paths.root().join("log/mount.log");
@@ -195,7 +206,11 @@ impl Member {
             told: Arc::new(Mutex::new(Some(layout))),
         };
         self.host.mounts().insert(self.resource_id.clone(), handle);
-        self.mount = Some(Mount { process, at });
+        self.mount = Some(Mount {
+            process,
+            at,
+            moving,
+        });
         Ok(())
     }
 
@@ -270,7 +285,7 @@ impl Member {
     async fn restart(&mut self, look: &Look) -> Result<(), StepError> {
         tracing::info!(member = %look.name(), "restarting as requested");
         look.change(&self.host, records::member_builds).await?;
-        self.end_engine(Stop::InOrder).await;
+        self.end_for_restart().await;
         look.change(&self.host, records::member_rebooted).await
     }
 }

@@ -197,7 +197,11 @@ fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
         mount.volume == layout.volume && (mount.at.is_none() || mount.at == epoch)
     };
     for mount in mounts.into_values().filter(is_meant) {
-        let is_mounted = mount.state.borrow().mounted.is_some();
+        let is_mounted = {
+            // A reader that takes over is mounted before it has opened the volume.
+            let state = mount.state.borrow();
+            state.mounted.is_some() && (mount.at.is_none() || state.volume.is_some())
+        };
         if is_mounted && mount.told.lock().expect("no holder panics").as_ref() != Some(layout) {
             let order = MountOrder::Layout(layout.clone());
             if mount.orders.try_send(order).is_ok() {
@@ -224,7 +228,7 @@ fn report(host: &AuroraHost, volumes: &BTreeSet<VolumeId>, before: &BTreeSet<Vol
         let segments = host.segments.segments(volume);
         let of_segment = |id: &SegmentId| {
             let status = host.segments.status(id)?;
-            Some(segment_report(id, &status))
+            Some(segment_report(id, &status, host.segments.has_pages(id)))
         };
         let report = VolumeReport {
             segments: segments
@@ -239,7 +243,7 @@ fn report(host: &AuroraHost, volumes: &BTreeSet<VolumeId>, before: &BTreeSet<Vol
     }
 }
 
-fn segment_report(id: &SegmentId, status: &SegmentStatus) -> SegmentReport {
+fn segment_report(id: &SegmentId, status: &SegmentStatus, has_pages: bool) -> SegmentReport {
     let health = if status.trouble.is_some() {
         SegmentHealth::Repairing
     } else if status.scl < status.complete.tail || status.pages_copied.is_some() {
@@ -253,6 +257,7 @@ fn segment_report(id: &SegmentId, status: &SegmentStatus) -> SegmentReport {
         membership: status.membership,
         scl: status.scl,
         bytes: status.bytes,
+        log_only: !has_pages,
         health,
         repair: status.pages_copied.map(|done| Progress { done, total: 0 }),
     }
@@ -265,6 +270,7 @@ fn lost_report(id: &SegmentId) -> SegmentReport {
         membership: MembershipEpoch::default(),
         scl: Lsn::default(),
         bytes: 0,
+        log_only: false,
         health: SegmentHealth::Lost,
         repair: None,
     }

@@ -29,7 +29,7 @@ impl Member {
     }
 
     /// Makes sure of the accounts, then tells the catalog that the engine serves: endpoints open with that.
-    async fn begin_to_serve(&mut self, look: &Look) -> Result<(), StepError> {
+    pub(super) async fn begin_to_serve(&mut self, look: &Look) -> Result<(), StepError> {
         let Some(server) = self.server() else {
             return Ok(());
         };
@@ -107,6 +107,7 @@ impl Member {
         self.keep_readers_equal(look, &server).await?;
         server.cluster.keep_logs().await?;
         if look.cluster().followed().is_none() {
+            self.keep_checkpoints(look, &server);
             server
                 .cluster
                 .keep_configuration(&look.cluster().resource_id)
@@ -214,9 +215,9 @@ impl Member {
     }
 }
 
-/// Followers of another cluster are not followed up here: their slots would keep log for ever, and stop an engine that logs
+/// Followers of another server are not followed up here: their slots would keep log for ever, and stop an engine that logs
 /// less than they need.
-fn forget_slots(data: &Path) -> Result<(), EngineError> {
+pub(super) fn forget_slots(data: &Path) -> Result<(), EngineError> {
     let folder = data.join("pg_replslot");
     let remove = || -> std::io::Result<()> {
         for slot in std::fs::read_dir(&folder)? {

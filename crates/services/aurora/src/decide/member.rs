@@ -36,6 +36,8 @@ pub struct MemberFacts {
     pub reboot: bool,
     /// Whether the data is being brought to another major version, and no server is to start on it.
     pub upgrades: bool,
+    /// Whether its reading engine can become the writer without a restart.
+    pub promotable: bool,
 }
 
 /// How a member's mount is.
@@ -52,6 +54,11 @@ pub enum MountFacts {
     Mounted {
         /// At this epoch by a writer, else for reading.
         at: Option<Epoch>,
+    },
+    /// The volume is open for writing, and the files are still those of a reader.
+    Sealed {
+        /// At this epoch.
+        at: Epoch,
     },
     /// The process has ended by itself.
     Ended,
@@ -83,6 +90,12 @@ pub enum MemberStep {
     GiveUp,
     /// Open the volume at the record's epoch.
     MountWriter,
+    /// Have the mount of a running reader open the volume at the record's epoch.
+    Seal,
+    /// Make the running reader the writer of the sealed volume.
+    Promote,
+    /// End the reader, and mount the sealed volume's own files.
+    Remount,
     /// Open a view of the volume.
     MountReader,
     /// Make an engine's files.
@@ -116,7 +129,13 @@ pub fn decide_member(facts: &MemberFacts) -> MemberStep {
         };
     }
     let wanted = facts.writes.then_some(facts.epoch);
+    let promotes =
+        facts.writes && facts.promotable && facts.engine == EngineFacts::Reads && !facts.crashed;
     match facts.mount {
+        MountFacts::Mounted { at: None } if promotes && facts.gave_up != wanted => MemberStep::Seal,
+        MountFacts::Sealed { at } if Some(at) != wanted => MemberStep::StopAll,
+        MountFacts::Sealed { .. } if promotes => MemberStep::Promote,
+        MountFacts::Sealed { .. } => MemberStep::Remount,
         MountFacts::Opening { at } | MountFacts::Mounted { at } if at != wanted => {
             MemberStep::StopAll
         }
@@ -188,11 +207,35 @@ mod tests {
             gave_up: None,
             reboot: false,
             upgrades: false,
+            promotable: false,
         }
     }
 
     fn mounted(at: Option<u64>) -> MountFacts {
         MountFacts::Mounted { at: at.map(Epoch) }
+    }
+
+    #[test]
+    fn a_running_reader_is_promoted_and_no_writer_starts_on_its_files() {
+        use EngineFacts::{Down, Reads};
+        let sealed = |at| MountFacts::Sealed { at: Epoch(at) };
+        for (mount, engine, promotable, step) in [
+            (mounted(None), Reads, true, MemberStep::Seal),
+            (mounted(None), Reads, false, MemberStep::StopAll),
+            (mounted(None), Down, true, MemberStep::StopAll),
+            (sealed(3), Reads, true, MemberStep::Promote),
+            (sealed(3), Reads, false, MemberStep::Remount),
+            (sealed(3), Down, true, MemberStep::Remount),
+            (sealed(2), Reads, true, MemberStep::StopAll),
+        ] {
+            let facts = MemberFacts {
+                mount,
+                engine,
+                promotable,
+                ..writer()
+            };
+            assert_eq!(decide_member(&facts), step, "{facts:?}");
+        }
     }
 
     #[test]

@@ -147,3 +147,26 @@ fn the_highest_limits_before_the_moment_are_found() {
     let found = ["max_connections", "max_locks_per_transaction"].map(|name| limits[name]);
     assert_eq!(found, [300, 64]);
 }
+
+#[test]
+fn a_promotion_must_fork_at_the_very_end_of_the_newest_timeline() {
+    let mut log = Log::default();
+    let first = log.commit(10);
+    log.add((DATABASE, 0), &vec![7; 50_000]);
+    let last = log.commit(20);
+    let end = WalPosition(log.0.len() as u64);
+    let is_accepted = |at: WalPosition, timeline: u32, lacks_first_segment: bool| {
+        log.read(|wal, _| {
+            let history = wal.folder.join(format!("{timeline:08X}.history"));
+            fs::write(history, format!("1\t{at}\tpromoted\n"))?;
+            if lacks_first_segment {
+                fs::remove_file(wal.folder.join(wal.ancestry.segment_file(0, SEGMENT)))?;
+            }
+            Ok(crate::postgres::shared_standby::check_fork(wal.folder, SEGMENT).is_ok())
+        })
+    };
+    assert!(is_accepted(end, 2, false));
+    assert!(!is_accepted(last, 2, false));
+    assert!(!is_accepted(first, 2, true));
+    assert!(!is_accepted(end, 3, false));
+}

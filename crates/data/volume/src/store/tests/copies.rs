@@ -12,9 +12,7 @@ fn copy(fixture: &Fixture, from: u32, to: u32, base: u64) {
     let mut next = Some(PageId(0));
     while let Some(from_page) = next {
         let (pages, rest) = store.pages(&segment(from), from_page, 1).unwrap();
-        for (page, lsn, bytes) in pages {
-            store.put_page(&segment(to), page, lsn, &bytes).unwrap();
-        }
+        store.fill(&segment(to), &pages).unwrap();
         next = rest;
     }
     store.set_base(&segment(to), Lsn(base)).unwrap();
@@ -135,16 +133,22 @@ fn a_filling_that_did_not_end_is_not_read() {
     let store = fixture.store();
     store.clear_pages(&segment(0)).unwrap();
     store
-        .put_page(&segment(0), PageId(1), Lsn(7), b"seven")
+        .fill(&segment(0), &[(PageId(2), Lsn(6), page("cut short"))])
         .unwrap();
-    let early = store.read_page(&segment(0), PageId(1), Lsn(6));
+    assert_eq!(fixture.reopen()[0].coalesced_to, Lsn(1));
+    let store = fixture.store();
+    store
+        .fill(&segment(0), &[(PageId(1), Lsn(7), page("seven"))])
+        .unwrap();
+    let early = store.read_page(&segment(0), PageId(1), Lsn(9));
     assert!(matches!(early, Err(StoreError::TooOld { .. })));
     let long = Bytes::from(vec![1; PAGE_BYTES as usize + 1]);
     store
-        .put_page(&segment(0), PageId(1), Lsn(7), &long)
+        .fill(&segment(0), &[(PageId(3), Lsn(7), long)])
         .unwrap_err();
     store.set_base(&segment(0), Lsn(9)).unwrap();
     store.set_base(&segment(0), Lsn(8)).unwrap_err();
     assert_eq!(fixture.reopen()[0].coalesced_to, Lsn(9));
     assert_eq!(fixture.read(0, 1, 9), page("seven"));
+    assert_eq!(fixture.read(0, 2, 9), page(""));
 }

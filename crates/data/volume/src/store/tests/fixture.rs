@@ -29,6 +29,7 @@ impl Fixture {
         Fixture::with(Options {
             log_file_bytes: 500,
             log_bytes_kept: 1_500,
+            page_file_bytes: 500,
             record_cache_bytes_max: 0,
             ..Options::default()
         })

@@ -179,6 +179,8 @@ fn a_copy_that_is_filled_anew_leaves_the_shared_pages_alone() {
     forked(&fixture);
     for copy in [0, 1] {
         fixture.store().clear_pages(&segment(copy)).unwrap();
+        let base = fixture.store().extent(&segment(copy)).unwrap().coalesced_to;
+        fixture.store().set_base(&segment(copy), base).unwrap();
         assert_eq!(pages(&fixture, copy), [""; 0]);
         if copy == 0 {
             assert_eq!(pages(&fixture, 1), ["0 One", "1 two", "2 three"]);

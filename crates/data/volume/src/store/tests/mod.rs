@@ -6,5 +6,6 @@ mod fixture;
 mod layers;
 mod model;
 mod pages;
+mod space;
 mod truncation;
 mod writing;

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::super::{Entry, Following, Keep, Options, StoreError};
 use super::fixture::*;
-use crate::protocol::{Change, Lsn, PageId, Record, Span};
+use crate::protocol::{Change, Compressed, Lsn, PageId, Record, Span};
 
 const COPIES: u32 = 3;
 const PAGES: [u64; 4] = [0, 1, 7, (1 << 44) - 1];
@@ -40,6 +40,7 @@ enum Step {
         lets_go: bool,
     },
     Truncate,
+    Reclaim,
     Reopen,
     /// Continues on a copy of the folder, as after a power cut.
     PowerCut,
@@ -66,6 +67,7 @@ fn change() -> impl Strategy<Value = Change> {
         1 => Just(Change::Mark),
         6 => proptest::collection::vec(span, 1..3).prop_map(Change::Spans),
         2 => bytes(PAGE_BYTES as usize).prop_map(Change::Image),
+        2 => bytes(PAGE_BYTES as usize).prop_map(|bytes| Change::CompressedImage(Compressed::of(crate::protocol::without_zeros(&bytes)))),
         2 => Just(Change::Discard),
     ]
 }
@@ -82,7 +84,7 @@ fn step() -> impl Strategy<Value = Step> {
             .prop_map(|(copy, up_to_share, keep_share, point_share, lets_go)| Step::Coalesce {
                 copy, up_to_share, keep_share, point_share, lets_go,
             }),
-        1 => Just(Step::Truncate),
+        1 => prop_oneof![Just(Step::Truncate), Just(Step::Reclaim)],
         1 => Just(Step::Reopen),
         1 => Just(Step::PowerCut),
         1 => (0..COPIES, 1..COPIES).prop_map(|(from, by)| Step::Fork { from, by }),
@@ -137,6 +139,7 @@ impl World {
         let fixture = Fixture::with(Options {
             log_file_bytes: 400,
             log_bytes_kept: 1_000,
+            page_file_bytes: 150,
             record_cache_bytes_max: 700,
             ..Options::default()
         });
@@ -198,6 +201,7 @@ impl World {
                 let reached = store.coalesce(&segment(copy), Lsn(up_to), &keep);
                 assert_eq!(reached.unwrap().0, model.coalesced_to);
             }
+            Step::Reclaim => while self.fixture.store().reclaim().unwrap() {},
             Step::Truncate => self.fixture.store().truncate_log().unwrap(),
             Step::Reopen => {
                 let found = self.fixture.reopen();
@@ -284,7 +288,20 @@ impl World {
             .read_page(&segment(copy), PageId(page), Lsn(at));
         match read {
             Ok(read) => {
-                assert!(at >= model.oldest || model.points.contains(&at));
+                let tail = |point: &u64| {
+                    model
+                        .records
+                        .range(..=*point)
+                        .next_back()
+                        .map_or(0, |(lsn, _)| *lsn)
+                };
+                assert!(
+                    at >= model.oldest
+                        || model
+                            .points
+                            .iter()
+                            .any(|point| at == *point || at == tail(point))
+                );
                 assert_eq!(read, model.page(page, at), "page {page} at {at}");
             }
             Err(StoreError::TooOld { oldest, .. }) => {

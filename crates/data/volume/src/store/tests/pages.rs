@@ -205,3 +205,34 @@ fn pages_are_listed_whether_they_are_coalesced_or_not() {
     let old = store.list_pages(&segment(0), PageId(0), Lsn(4), 9);
     assert!(matches!(old, Err(StoreError::TooOld { .. })));
 }
+
+#[test]
+fn a_page_is_whole_while_its_version_is_being_replaced() {
+    const PAGES: u64 = 2_000;
+    const ROUNDS: u64 = 10;
+    const LAST: u64 = PAGES * ROUNDS;
+    let fixture = Fixture::new();
+    fixture.append(vec![create(0)]);
+    let change = |index| {
+        if index < PAGES {
+            image("whole")
+        } else {
+            bytes_at(0, "W")
+        }
+    };
+    fixture.append(
+        (0..LAST)
+            .map(|index| record(0, index + 1, index % PAGES, change(index)))
+            .collect(),
+    );
+    std::thread::scope(|threads| {
+        let coalescing = threads.spawn(|| {
+            for round in 1..=ROUNDS {
+                fixture.coalesce(0, round * PAGES, round * PAGES);
+            }
+        });
+        while !coalescing.is_finished() {
+            assert_eq!(fixture.read(0, PAGES - 1, LAST), page("Whole"));
+        }
+    });
+}

@@ -19,7 +19,7 @@ use quorate_volume::{
 use tokio::runtime::Runtime;
 
 const ZONES: [char; 3] = ['a', 'b', 'c'];
-const PAGES_PER_GROUP: u64 = 4_096;
+pub(crate) const PAGES_PER_GROUP: u64 = 4_096;
 const PAGE_BYTES: u32 = 8_192;
 /// Nothing here takes that long.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -139,6 +139,7 @@ impl Region {
                 volume: VolumeId(String::from("cluster-TEST")),
                 page_bytes: PAGE_BYTES,
                 pages_per_group: PAGES_PER_GROUP,
+                compresses: true,
                 groups: BTreeMap::new(),
             },
             nodes,
@@ -388,11 +389,11 @@ impl Region {
         node.folder = tempfile::tempdir().unwrap();
     }
 
-    /// Flips a bit of the first place in the files of a zone's node that holds this text. The node must not run.
-    pub(crate) fn damage(&self, zone: char, text: &[u8]) {
+    /// Flips a bit of the first place in a folder of a zone's node that holds this text. The node must not run.
+    pub(crate) fn damage(&self, zone: char, folder: &str, text: &[u8]) {
         let node = &self.nodes[&self.id(zone)];
         assert!(node.running.is_none());
-        let mut folders = vec![node.folder.path().to_path_buf()];
+        let mut folders = vec![node.folder.path().join(folder)];
         while let Some(folder) = folders.pop() {
             for entry in std::fs::read_dir(folder).unwrap() {
                 let path = entry.unwrap().path();
@@ -410,6 +411,27 @@ impl Region {
             }
         }
         panic!("no file holds the text");
+    }
+
+    /// Waits until the files in a folder of a zone's node hold a text so many times.
+    pub(crate) async fn wait_for_text(&self, zone: char, folder: &str, text: &[u8], times: u64) {
+        let folder = self.nodes[&self.id(zone)].folder.path().join(folder);
+        let count = || {
+            let files = std::fs::read_dir(&folder).unwrap();
+            let bytes: Vec<u8> = files
+                .flat_map(|file| std::fs::read(file.unwrap().path()).unwrap())
+                .collect();
+            bytes
+                .windows(text.len())
+                .filter(|window| *window == text)
+                .count() as u64
+        };
+        let all = async {
+            while count() < times {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(DEADLINE, all).await.unwrap();
     }
 
     /// The segments that the zone's node was found to have lost.

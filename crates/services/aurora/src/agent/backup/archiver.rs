@@ -32,7 +32,7 @@ use crate::agent::transfer::TransferError;
 /// Longest time between two looks at what the log has.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Time between two renewals of what segments keep.
-const HOLD_EVERY: Duration = Duration::from_secs(10);
+const HOLD_EVERY: Duration = Duration::from_secs(2);
 /// How long the archive may take no file before another node tries.
 const STORE_WITHIN: Duration = Duration::from_secs(30);
 
@@ -105,6 +105,7 @@ impl<'a> Archiver<'a> {
             None => (source.complete().await?.vdl, UnixMillis(0)),
         };
         let header = RedoHeader {
+            compresses: layout.compresses,
             volume,
             page_bytes: layout.page_bytes,
             pages_per_group: layout.pages_per_group,
@@ -205,6 +206,7 @@ impl<'a> Archiver<'a> {
             && layout != self.layout
         {
             self.source.set_layout(layout.clone());
+            self.spool.set_compresses(layout.compresses);
             self.layout = layout;
         }
         let asked_at = UnixMillis::now();

@@ -63,6 +63,11 @@ impl Spool {
         }
     }
 
+    /// Sets the format of the files to come.
+    pub(super) fn set_compresses(&mut self, compresses: bool) {
+        self.header.compresses = compresses;
+    }
+
     /// Whether all that came is in the archive.
     pub(super) fn is_empty(&self) -> bool {
         self.open.is_none() && self.waiting.is_empty()
@@ -148,6 +153,7 @@ mod tests {
 
     fn spool(place: &Path) -> Spool {
         let header = RedoHeader {
+            compresses: true,
             volume: VolumeId("cluster-TEST".into()),
             page_bytes: 8_192,
             pages_per_group: 64,

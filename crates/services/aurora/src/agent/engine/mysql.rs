@@ -56,6 +56,11 @@ pub(super) struct Mysql;
 
 #[async_trait]
 impl ClusterEngine for Mysql {
+    fn shares_files(&self) -> bool {
+        // Applying the binary log gives the same rows in other pages.
+        false
+    }
+
     async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
         member.make_mysql_files(look).await
     }
@@ -77,6 +82,7 @@ impl ClusterEngine for Mysql {
             Server {
                 sql: server.running.clone(),
                 cluster: server,
+                sharing: None,
             },
             version,
         ))
@@ -126,6 +132,11 @@ impl ClusterServer for ClusterMysql {
 
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError> {
         has_logged_unrepeatable(&self.running).await
+    }
+
+    async fn checkpoint_if_due(&self) -> Result<(), EngineError> {
+        // InnoDB moves its checkpoint by itself.
+        Ok(())
     }
 
     async fn keep_logs(&self) -> Result<(), EngineError> {

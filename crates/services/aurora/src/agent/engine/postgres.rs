@@ -1,6 +1,6 @@
 //! PostgreSQL as a cluster's engine. One that reads is a hot standby, streaming from the writer.
 //!
-//! A new writer goes on in the same log, and has sent nobody more than is durable: who followed the one before follows it.
+//! A writer sends nobody more than is durable, and the next one goes on at the end of that log. So readers can follow it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,7 +10,8 @@ use async_trait::async_trait;
 
 use quorate_engines::postgres::{
     Bootstrap, PostgresConfig, PostgresHost, PostgresServer, PostgresTools, PostgresUpgrade,
-    PostgresUpgradeTool, RunningPostgres, bootstrap, follower_lag, keep_up, raise_to, renew_roles,
+    PostgresUpgradeTool, RunningPostgres, bootstrap, follower_lag, keep_up, log_since_checkpoint,
+    raise_to, renew_roles,
 };
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool, Upstream};
 use quorate_rds::agent::{StepError, application_name, listen_address};
@@ -18,25 +19,35 @@ use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
 
 use super::functions::AURORA_FUNCTIONS;
-use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, limits};
+use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, SharingReader, limits};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a server may take to read its configuration again.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a reader may take to reach a newer view. A query may hold up its replay for 30 s.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
+/// A reader that needs longer for the rest of the log is slower than a recovery.
+const PROMOTION_TIMEOUT: Duration = Duration::from_secs(30);
+/// Without full pages, this much log may change a few thousand pages.
+const CHECKPOINT_LOG_BYTES: u64 = 1 << 20;
 
 /// Settings that stand unless a parameter group says otherwise. New log files are sparse and never used twice: the volume
-/// keeps what changed of each page, and that is least where nothing was before. Checkpoints are frequent because they
-/// bound how long a new writer replays its log. A tablespace lies in the volume with the rest: a link to a place of this
+/// keeps what changed of each page, and that is least where nothing was before. Checkpoints are too frequent to log
+/// (`checkpoints`). A tablespace lies in the volume with the rest: a link to a place of this
 /// member's would lead nowhere on another one.
 ///
 /// Before it replays its log, a server syncs all files that it finds, one after the other. All that a mount finds is in the
 /// volume for good, and what is written later survives with the next sync of any file, as the volume has one log: asking the
 /// file system as a whole is enough.
 ///
+/// A sync costs work on several nodes, so a commit waits a moment for others while five transactions are open.
+///
 /// As at AWS, vacuum leaves the rows that a reader's query still needs.
-const DEFAULTS: [(&str, &str); 8] = [
+const DEFAULTS: [(&str, &str); 10] = [
+    ("commit_delay", "500"),
+    ("log_checkpoints", "off"),
     ("hot_standby_feedback", "on"),
     ("allow_in_place_tablespaces", "on"),
     ("recovery_init_sync_method", "syncfs"),
@@ -51,6 +62,10 @@ pub(super) struct Postgres;
 
 #[async_trait]
 impl ClusterEngine for Postgres {
+    fn shares_files(&self) -> bool {
+        true
+    }
+
     async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
         Ok(member.postgres_tools(look)?.initdb_in_place().await?)
     }
@@ -71,6 +86,7 @@ impl ClusterEngine for Postgres {
         Ok((
             Server {
                 sql: server.clone(),
+                sharing: Some(server.clone()),
                 cluster: server,
             },
             version,
@@ -90,6 +106,7 @@ impl ClusterServer for RunningPostgres {
     }
 
     async fn keep_up(&self, _master_user: &str) -> Result<(), EngineError> {
+        self.remove_later_timelines().await?;
         keep_up(self, AURORA_FUNCTIONS).await
     }
 
@@ -123,6 +140,13 @@ impl ClusterServer for RunningPostgres {
         Ok(false)
     }
 
+    async fn checkpoint_if_due(&self) -> Result<(), EngineError> {
+        if log_since_checkpoint(&*self.admin().await?).await? < CHECKPOINT_LOG_BYTES {
+            return Ok(());
+        }
+        self.checkpoint().await
+    }
+
     async fn keep_logs(&self) -> Result<(), EngineError> {
         Ok(())
     }
@@ -151,6 +175,43 @@ impl ClusterServer for RunningPostgres {
     }
 }
 
+#[async_trait]
+impl SharingReader for RunningPostgres {
+    async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError> {
+        self.catch_up(writer, CATCH_UP_TIMEOUT).await
+    }
+
+    async fn stop_following(&self) -> Result<(), EngineError> {
+        self.stop_following(RELOAD_TIMEOUT).await
+    }
+
+    async fn begin_promotion(&self) -> Result<(), EngineError> {
+        self.begin_promotion(PROMOTION_TIMEOUT).await
+    }
+
+    async fn finish_promotion(&self) -> Result<(), EngineError> {
+        self.finish_promotion(PROMOTION_TIMEOUT).await
+    }
+}
+
+/// Has queries keep their temporary files beside the mount. A node of an earlier release would not make the link's target.
+fn keep_temporary_files_local(member: &Member, look: &Look) -> Result<(), StepError> {
+    member
+        .host
+        .base
+        .account
+        .make_private_dir(&member.paths.root().join("temporary"))?;
+    let link = member.paths.data().join("base/pgsql_tmp");
+    if link.is_symlink() || !member.layout(look)?.compresses {
+        return Ok(());
+    }
+    let failed = || EngineError::io("link the folder of temporary files");
+    if link.exists() {
+        std::fs::remove_dir_all(&link).map_err(failed())?;
+    }
+    Ok(std::os::unix::fs::symlink("../../temporary", link).map_err(failed())?)
+}
+
 impl Member {
     async fn launch_postgres(
         &self,
@@ -158,6 +219,7 @@ impl Member {
         host: PostgresHost,
         launch: Launch,
     ) -> Result<Arc<RunningPostgres>, StepError> {
+        keep_temporary_files_local(self, look)?;
         let mut wanted = launch.parameters;
         if launch.part != Part::Writes {
             let floors = self.postgres_tools(look)?.controldata().await?.floors;
@@ -288,12 +350,13 @@ impl Member {
             upstream,
             synchronous_standby: None,
             full_page_writes: false,
+            shares_files: self.follows_volume(),
             waits_for_upstream: false,
         }
     }
 
     /// The way to the writer.
-    fn upstream(&self, writer: SocketAddr) -> Upstream {
+    pub(in crate::agent) fn upstream(&self, writer: SocketAddr) -> Upstream {
         Upstream {
             host: writer.ip().to_string(),
             port: writer.port(),

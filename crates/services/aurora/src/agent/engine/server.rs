@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::task::JoinSet;
 
 use quorate_engines::{
-    EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool,
+    EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool, Upstream,
 };
 use quorate_rds::agent::{StepError, TakenVersion};
 use quorate_rds::catalogue::{Program, find_class};
@@ -29,6 +30,8 @@ pub(in crate::agent) struct Engine {
     /// The list of its cluster's members that it was last given.
     pub(in crate::agent) members: String,
     pub(in crate::agent) version: TakenVersion,
+    /// The task that has a writer write checkpoints.
+    pub(in crate::agent) checkpoints: JoinSet<()>,
 }
 
 /// A server process.
@@ -38,11 +41,32 @@ pub(in crate::agent) struct Server {
     pub(in crate::agent) sql: Arc<dyn SqlServer>,
     /// Those of a cluster's member.
     pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
+    /// Those of an engine whose readers share the writer's files.
+    pub(in crate::agent) sharing: Option<Arc<dyn SharingReader>>,
+}
+
+/// A running reader that repeats the writer's changes block by block.
+#[async_trait]
+pub(in crate::agent) trait SharingReader: Send + Sync {
+    /// Waits until it has replayed all that the writer has logged by now.
+    async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError>;
+
+    /// Ends its stream and its users' sessions.
+    async fn stop_following(&self) -> Result<(), EngineError>;
+
+    /// Has it replay all log in its files, and pause before it takes writes.
+    async fn begin_promotion(&self) -> Result<(), EngineError>;
+
+    /// Has it take writes.
+    async fn finish_promotion(&self) -> Result<(), EngineError>;
 }
 
 /// An engine, whether or not a server of it runs.
 #[async_trait]
 pub(in crate::agent) trait ClusterEngine: Sync {
+    /// Whether its servers are [`SharingReader`]s.
+    fn shares_files(&self) -> bool;
+
     /// Makes an empty database over the mount.
     async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError>;
 
@@ -89,6 +113,9 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
 
     /// Whether a writer has logged a statement that no reader can repeat, since the last call.
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError>;
+
+    /// Has a writer write a checkpoint, unless a recovery would have little to replay.
+    async fn checkpoint_if_due(&self) -> Result<(), EngineError>;
 
     /// Has a writer remove the logs that no follower needs. A cluster's backups are its volume's.
     async fn keep_logs(&self) -> Result<(), EngineError>;
@@ -195,6 +222,7 @@ impl Member {
             part,
             digest,
             members: look.members_told(),
+            checkpoints: JoinSet::new(),
             version: TakenVersion::new(recorded, &runs),
         })
     }

@@ -213,6 +213,7 @@ mod tests {
     /// A file with a record and a moment for each LSN, at ten times its number.
     fn file(volume: &str, after: u64, end: u64) -> tempfile::NamedTempFile {
         let header = RedoHeader {
+            compresses: true,
             volume: VolumeId(volume.into()),
             page_bytes: 8_192,
             pages_per_group: 64,

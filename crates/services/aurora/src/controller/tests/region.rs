@@ -204,6 +204,7 @@ impl Region {
         for (index, group) in (0..).zip(&volume.groups) {
             let here = group.segments().into_iter().filter(|p| p.node == *node);
             report.segments.extend(here.map(|place| SegmentReport {
+                log_only: false,
                 group: GroupIndex(index),
                 copy: place.copy,
                 membership: group.epoch,

@@ -71,6 +71,9 @@ pub struct SegmentReport {
     /// was forked from.
     #[serde(default)]
     pub bytes: u64,
+    /// Whether it keeps no pages, because another segment on its node does.
+    #[serde(default)]
+    pub log_only: bool,
     /// How it is.
     pub health: SegmentHealth,
     /// How far a copy from its peers has come, while one is made.

@@ -1,0 +1,83 @@
+//! Which pages of the volume stand for which pages of a reader.
+
+use super::sharing::{FileKind, Sharing};
+use crate::allocate::Run;
+use crate::inode::ROOT;
+use crate::page_map::PageMap;
+use crate::state::State;
+
+/// Maps from the reader's pages to the volume's.
+#[derive(Default)]
+pub(super) struct Counterparts {
+    pub(super) all: PageMap,
+    pub(super) of_log: PageMap,
+    pub(super) of_versioned: PageMap,
+}
+
+impl Counterparts {
+    pub(super) fn find(ours: &State, theirs: &State, sharing: &Sharing) -> Counterparts {
+        let mut found = Counterparts::default();
+        for (path, ino, kind) in shared_files(ours, sharing) {
+            let Some(other) = theirs.find(&path).map(|other| &theirs.inodes[&other]) else {
+                continue;
+            };
+            for (block, extent) in ours.inodes[&ino].extents.iter() {
+                let end = block + extent.len;
+                for (their_block, their_extent) in other.extents.overlapping(block, end) {
+                    let from = block.max(their_block);
+                    let to = Run {
+                        start: their_extent.page + (from - their_block),
+                        len: end.min(their_block + their_extent.len) - from,
+                    };
+                    found.add(extent.page + (from - block), to, kind);
+                }
+            }
+        }
+        found
+    }
+
+    fn add(&mut self, first: u64, to: Run, kind: FileKind) {
+        self.all.insert(first, to);
+        match kind {
+            FileKind::Log => self.of_log.insert(first, to),
+            FileKind::Versioned => self.of_versioned.insert(first, to),
+            FileKind::Plain => {}
+        }
+    }
+}
+
+/// The path, inode and kind of each shared file. A file with several names has no single counterpart.
+pub(super) fn shared_files(state: &State, sharing: &Sharing) -> Vec<(String, u64, FileKind)> {
+    let (mut files, mut folders) = (Vec::new(), vec![(String::new(), ROOT)]);
+    while let Some((prefix, folder)) = folders.pop() {
+        for (name, entry) in state.inodes[&folder]
+            .folder
+            .iter()
+            .flat_map(|folder| &folder.entries)
+        {
+            let Ok(name) = str::from_utf8(name) else {
+                continue;
+            };
+            let (path, inode) = ([&prefix, name].concat(), &state.inodes[&entry.ino]);
+            if inode.folder.is_some() {
+                folders.push((path + "/", entry.ino));
+            } else if inode.is_file()
+                && inode.links == 1
+                && let Some(kind) = (sharing.kind_of)(&path)
+            {
+                files.push((path, entry.ino, kind));
+            }
+        }
+    }
+    files
+}
+
+/// The pages that hold metadata or belong to a file, each mapped to itself.
+pub(super) fn pages_in_use(state: &State) -> PageMap {
+    let extents = state.inodes.values().flat_map(|inode| inode.extents.iter());
+    let runs = extents.map(|(_, extent)| extent.run());
+    let runs = runs
+        .chain(state.runs.iter().copied())
+        .chain([Run { start: 0, len: 1 }]);
+    runs.map(|run| (run.start, run)).collect()
+}

@@ -1,0 +1,297 @@
+//! Making a running reader's files the volume's.
+//!
+//! One unit replaces the volume's metadata by the reader's, so inodes keep their numbers and open files stay valid. Shared
+//! blocks stay where they are. A crash leaves the former writer's files or the reader's, never a mixture.
+//!
+//! Own pages with a counterpart follow in the background. Until then the volume has the former writer's version of them,
+//! from which the engine's recovery can rebuild them. `overlay::Checkpoint` keeps that true.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use quorate_volume::protocol::PageId;
+use quorate_volume::{Pages, Point};
+
+use super::counterparts::{Counterparts, pages_in_use, shared_files};
+use super::moving::{BATCH_PAGES, Follower};
+use super::sharing::{FileKind, FollowError};
+use crate::allocate::Run;
+use crate::error::FsError;
+use crate::filesystem::FileSystem;
+use crate::mapping::orphan;
+use crate::overlay::{Base, Checkpoint};
+use crate::page_map::PageMap;
+use crate::state::State;
+use crate::unit::{Unit, zeros};
+use crate::{load, superblock};
+
+/// Pages without a counterpart that a handover writes. They wait in memory, and clients wait for them.
+const WRITTEN_PAGES_MAX: usize = 64 << 10;
+const DRAIN_PAUSE_MAX: Duration = Duration::from_millis(20);
+
+impl Follower {
+    /// Gives the reader the whole log of a volume that nobody else writes any more. Its engine must not receive log.
+    ///
+    /// # Errors
+    /// When the reader's files cannot be written.
+    pub fn inherit_log(&self, volume: &FileSystem) -> Result<(), FollowError> {
+        self.is_handing_over.store(true, Ordering::SeqCst);
+        let shared = &self.files.shared;
+        let (mut ours, theirs) = (shared.lock_to_write()?, volume.shared.lock());
+        let mut logs = shared_files(&theirs, &self.sharing);
+        logs.retain(|(_, _, kind)| *kind == FileKind::Log);
+        shared.apply(&mut ours, |ours, unit, _| {
+            logs.iter()
+                .try_for_each(|(path, ino, _)| ours.make_like(unit, path, &theirs, *ino))
+        })?;
+        let map = Counterparts::find(&ours, &theirs, &self.sharing).of_log;
+        let mut layers = self.overlay.layers_mut();
+        let own = map
+            .runs()
+            .flat_map(|run| layers.own.pages.range(run.start..run.end()));
+        let replaced: Vec<u64> = own.map(|(page, _)| *page).collect();
+        replaced
+            .into_iter()
+            .for_each(|page| layers.own.forget(page));
+        layers.bases.insert(
+            0,
+            Base {
+                pages: volume.shared.pages.clone(),
+                map,
+            },
+        );
+        Ok(())
+    }
+
+    /// Replaces the volume's files by the reader's, and has all later writes go to the volume. The engine must have replayed
+    /// the whole log. Call [`Follower::drain`] afterwards.
+    ///
+    /// # Errors
+    /// When pages cannot be read or written, or too many differ.
+    pub fn hand_over(&self, volume: &FileSystem) -> Result<(), FollowError> {
+        let (mut ours, theirs) = (self.files.shared.lock_to_write()?, volume.shared.lock());
+        let pages = volume.shared.pages.clone();
+        let counterparts = Counterparts::find(&ours, &theirs, &self.sharing);
+        let (kept, written) = (
+            self.kept(&counterparts),
+            self.contents_to_write(&counterparts.all)?,
+        );
+        let (mut next, mut unit) = (load::empty(pages.as_ref(), Vec::new()), Unit::default());
+        next.space = theirs.space.clone();
+        superblock::write_head(&mut unit, pages.page_bytes());
+        next.copy_files(&mut unit, &ours, &kept, &written)?;
+        next.orphan_the_rest(&mut unit, &theirs)?;
+        let file = next
+            .find(self.sharing.checkpoint_file)
+            .ok_or(FsError::NotFound)?;
+        let (page, _) = next.inode(file)?.extents.find(0).ok_or(FsError::NotFound)?;
+        let checkpoint = Checkpoint {
+            page: PageId(page),
+            bytes: self.sharing.checkpoint_bytes.clone(),
+        };
+
+        let lsn = pages.write(unit.over_zeros(pages.page_bytes()), Point::Consistent)?;
+
+        let mut layers = self.overlay.layers_mut();
+        written.keys().for_each(|page| layers.own.forget(*page));
+        let own = std::mem::take(&mut layers.own.pages).into_iter();
+        layers.own.pages = own
+            .filter_map(|(page, own)| Some((kept.get(page)?, own)))
+            .collect();
+        let former = std::mem::replace(&mut layers.bases, vec![Base::whole(pages)]);
+        // Freeing a view's cache takes a while.
+        std::thread::spawn(move || drop(former));
+        layers.checkpoint = Some(checkpoint);
+        next.take_over(&mut ours);
+        let all: Vec<u64> = next.inodes.keys().copied().collect();
+        next.logged(&all, lsn);
+        *ours = next;
+        Ok(())
+    }
+
+    /// Writes the remaining own pages into the volume, a few at a time, and frees what only the former writer had.
+    ///
+    /// # Errors
+    /// When the volume cannot be written.
+    pub fn drain(&self) -> Result<(), FsError> {
+        loop {
+            let begun = Instant::now();
+            let state = self.files.shared.lock_to_write()?;
+            let point = if state.point_owed {
+                Point::Inside
+            } else {
+                Point::Consistent
+            };
+            let Some(lsn) = self.overlay.layers_mut().drain(point)? else {
+                break;
+            };
+            drop(state);
+            self.overlay.sync(lsn)?;
+            // Clients are coming back at this moment, and go first.
+            std::thread::sleep(begun.elapsed().min(DRAIN_PAUSE_MAX));
+        }
+        self.files.shared.reap_orphans();
+        Ok(self.overlay.shrink()?)
+    }
+
+    /// The counterparts that stay in use: not those of pages that are zeros to the reader.
+    fn kept(&self, counterparts: &Counterparts) -> PageMap {
+        let layers = self.overlay.layers();
+        let mut kept = PageMap::default();
+        let mut keep = |run: Run| {
+            let new: Vec<Run> = kept
+                .pieces(run)
+                .filter_map(|(run, to)| to.is_none().then_some(run))
+                .collect();
+            for (piece, to) in new.into_iter().flat_map(|run| counterparts.all.pieces(run)) {
+                if let Some(start) = to {
+                    kept.insert(
+                        piece.start,
+                        Run {
+                            start,
+                            len: piece.len,
+                        },
+                    );
+                }
+            }
+        };
+        layers
+            .bases
+            .iter()
+            .flat_map(|base| base.map.runs())
+            .for_each(&mut keep);
+        layers.own.pages.keys().for_each(|page| {
+            keep(Run {
+                start: *page,
+                len: 1,
+            })
+        });
+        for (page, _) in layers
+            .own
+            .pages
+            .iter()
+            .filter(|(_, own)| own.place.is_none())
+        {
+            kept.remove(*page);
+        }
+        kept
+    }
+
+    /// The reader's pages that have no counterpart.
+    fn contents_to_write(
+        &self,
+        counterparts: &PageMap,
+    ) -> Result<BTreeMap<u64, Bytes>, FollowError> {
+        let mut pages = self.unmatched(counterparts);
+        {
+            let layers = self.overlay.layers();
+            let own = layers.own.pages.iter();
+            let own =
+                own.filter(|(page, own)| own.place.is_some() && counterparts.get(**page).is_none());
+            pages.extend(own.map(|(page, _)| PageId(*page)));
+        }
+        if pages.len() > WRITTEN_PAGES_MAX {
+            return Err(FollowError::TooDifferent(pages.len()));
+        }
+        let mut contents = BTreeMap::new();
+        for batch in pages.chunks(BATCH_PAGES) {
+            contents.extend(
+                batch
+                    .iter()
+                    .map(|page| page.0)
+                    .zip(self.overlay.read_many(batch)?),
+            );
+        }
+        Ok(contents)
+    }
+}
+
+impl State {
+    /// Has the file at `path` be as long as one of another file system, with a page for each of its blocks.
+    fn make_like(
+        &mut self,
+        unit: &mut Unit,
+        path: &str,
+        theirs: &State,
+        other: u64,
+    ) -> Result<(), FsError> {
+        let other = theirs.inode(other)?;
+        let ino = match self.find(path) {
+            Some(ino) => ino,
+            None => {
+                let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+                let folder = self.find(folder).ok_or(FsError::NotFound)?;
+                let ino = self.add_inode(unit, other.attributes)?;
+                self.add_entry(unit, folder, name.as_bytes(), ino)?;
+                ino
+            }
+        };
+        for (block, extent) in other.extents.iter() {
+            self.map_holes(unit, ino, block, block + extent.len)?;
+        }
+        self.inode_mut(ino)?.attributes.size = other.attributes.size;
+        self.store_inode(unit, ino);
+        Ok(())
+    }
+
+    /// Adds all inodes and names of `reader`. A block gets its page by `kept`, or a new one by `written`, or none.
+    fn copy_files(
+        &mut self,
+        unit: &mut Unit,
+        reader: &State,
+        kept: &PageMap,
+        written: &BTreeMap<u64, Bytes>,
+    ) -> Result<(), FsError> {
+        for (&ino, inode) in &reader.inodes {
+            self.next_ino = ino;
+            self.add_inode(unit, inode.attributes)?;
+            for (first, extent) in inode.extents.iter() {
+                let block_of = |page: u64| first + (page - extent.page);
+                for (piece, to) in kept.pieces(extent.run()) {
+                    if let Some(start) = to {
+                        self.map_run(
+                            unit,
+                            ino,
+                            block_of(piece.start),
+                            Run {
+                                start,
+                                len: piece.len,
+                            },
+                        )?;
+                    }
+                    let contents = written.range(piece.start..piece.end());
+                    for (page, bytes) in contents.filter(|(_, bytes)| **bytes != zeros(bytes.len()))
+                    {
+                        let new = self.take_pages(1)?;
+                        self.map_run(unit, ino, block_of(*page), new)?;
+                        unit.bytes(new.start, 0, bytes.clone());
+                    }
+                }
+            }
+        }
+        self.next_ino = reader.next_ino;
+        for (parent, inode) in &reader.inodes {
+            for (name, entry) in inode.folder.iter().flat_map(|folder| &folder.entries) {
+                self.add_entry(unit, *parent, name, entry.ino)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the pages that only `former` used to a file without a name. It is freed in bounded units, also after a crash.
+    fn orphan_the_rest(&mut self, unit: &mut Unit, former: &State) -> Result<(), FsError> {
+        let in_use = pages_in_use(self);
+        let heir = self.add_inode(unit, orphan())?;
+        for (run, to) in pages_in_use(former)
+            .runs()
+            .flat_map(|run| in_use.pieces(run))
+        {
+            if to.is_none() {
+                self.map_run(unit, heir, run.start, run)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,174 @@
+//! Moving a running reader onto a newer view, and dropping the own pages that the view has.
+//!
+//! The engine goes on reading and writing. Pages are compared without a lock, and one that was written meanwhile stays.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use quorate_volume::Pages;
+use quorate_volume::protocol::PageId;
+
+use super::counterparts::{Counterparts, pages_in_use};
+use super::sharing::{FollowError, Sharing};
+use crate::allocate::Run;
+use crate::error::FsError;
+use crate::filesystem::FileSystem;
+use crate::overlay::{Base, Overlay};
+use crate::own_pages::Stamp;
+use crate::page_map::PageMap;
+
+/// Pages that are read at once.
+pub(super) const BATCH_PAGES: usize = 128;
+
+/// A reader's file system over its overlay. Calls block.
+pub struct Follower {
+    pub(super) files: Arc<FileSystem>,
+    pub(super) overlay: Arc<Overlay>,
+    pub(super) sharing: Sharing,
+    pub(super) is_handing_over: AtomicBool,
+}
+
+impl Follower {
+    /// Opens the files of an overlay that was not written yet.
+    ///
+    /// # Errors
+    /// As [`FileSystem::open`].
+    pub fn open(overlay: Arc<Overlay>, sharing: Sharing) -> Result<Follower, FsError> {
+        let files = Arc::new(FileSystem::open(overlay.clone())?);
+        // A page that the reader takes later is zeros, whatever its counterpart holds.
+        let in_use = pages_in_use(&files.shared.lock());
+        overlay.layers_mut().bases[0].map = in_use;
+        Ok(Follower {
+            files,
+            overlay,
+            sharing,
+            is_handing_over: AtomicBool::new(false),
+        })
+    }
+
+    /// The reader's files.
+    #[must_use]
+    pub fn files(&self) -> &Arc<FileSystem> {
+        &self.files
+    }
+
+    /// The last write so far.
+    #[must_use]
+    pub fn stamp(&self) -> Stamp {
+        self.overlay.layers().own.last
+    }
+
+    /// Makes `view` the reader's base. One call runs at a time.
+    ///
+    /// The view must have all that was durable at `stamp`. The engine must have replayed all that the view has.
+    ///
+    /// # Errors
+    /// When pages cannot be read or written, or a handover has begun.
+    pub fn move_onto(&self, view: &FileSystem, stamp: Stamp) -> Result<(), FollowError> {
+        let counterparts = Counterparts::find(
+            &self.files.shared.lock(),
+            &view.shared.lock(),
+            &self.sharing,
+        );
+        let pages = view.shared.pages.clone();
+        self.copy_unmatched(&counterparts.all)?;
+        let caught_up = self.caught_up(pages.as_ref(), &counterparts, stamp)?;
+        let mut layers = self.overlay.layers_mut();
+        self.check_moves()?;
+        let mut map = counterparts.all.within(&layers.bases[0].map);
+        layers.own.pages.retain(|page, own| {
+            map.remove(*page);
+            own.place.is_some()
+        });
+        for (page, start) in caught_up {
+            if layers
+                .own
+                .pages
+                .get(&page)
+                .is_some_and(|own| own.written <= stamp)
+            {
+                layers.own.forget(page);
+                map.insert(page, Run { start, len: 1 });
+            }
+        }
+        let former = std::mem::replace(&mut layers.bases, vec![Base { pages, map }]);
+        // Freeing the former view's cache takes a while.
+        drop((layers, former));
+        Ok(self.overlay.shrink()?)
+    }
+
+    fn check_moves(&self) -> Result<(), FollowError> {
+        if self.is_handing_over.load(Ordering::SeqCst) {
+            return Err(FollowError::HandingOver);
+        }
+        Ok(())
+    }
+
+    /// The pages that the reader has from a base, and that lack a counterpart.
+    pub(super) fn unmatched(&self, counterparts: &PageMap) -> Vec<PageId> {
+        let layers = self.overlay.layers();
+        let shared = layers.bases.iter().flat_map(|base| base.map.runs());
+        let lacking = shared
+            .flat_map(|run| counterparts.pieces(run))
+            .filter(|(_, to)| to.is_none());
+        let pages = lacking.flat_map(|(run, _)| run.start..run.end());
+        pages
+            .filter(|page| !layers.own.pages.contains_key(page))
+            .map(PageId)
+            .collect()
+    }
+
+    fn copy_unmatched(&self, counterparts: &PageMap) -> Result<(), FollowError> {
+        for batch in self.unmatched(counterparts).chunks(BATCH_PAGES) {
+            let read = self.overlay.read_many(batch)?;
+            let mut layers = self.overlay.layers_mut();
+            self.check_moves()?;
+            for (page, bytes) in batch.iter().zip(read) {
+                if !layers.own.pages.contains_key(&page.0) {
+                    layers.own.write(page.0, 0, &bytes)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The own pages that the view has too, each with its counterpart.
+    fn caught_up(
+        &self,
+        view: &dyn Pages,
+        counterparts: &Counterparts,
+        stamp: Stamp,
+    ) -> Result<Vec<(u64, u64)>, FollowError> {
+        let (mut caught_up, compared): (Vec<_>, Vec<_>) = {
+            let layers = self.overlay.layers();
+            let old = layers
+                .own
+                .pages
+                .iter()
+                .filter(|(_, own)| own.place.is_some() && own.written <= stamp);
+            old.filter_map(|(page, _)| Some((*page, counterparts.all.get(*page)?)))
+                .partition(|(page, _)| counterparts.of_log.get(*page).is_some())
+        };
+        let version_of = self.sharing.version_of;
+        for batch in compared.chunks(BATCH_PAGES) {
+            self.check_moves()?;
+            let (ours, theirs): (Vec<_>, Vec<_>) =
+                batch.iter().map(|(a, b)| (PageId(*a), PageId(*b))).unzip();
+            let contents = self
+                .overlay
+                .read_many(&ours)?
+                .into_iter()
+                .zip(view.read_many(&theirs)?);
+            for (pair, (ours, theirs)) in batch.iter().zip(contents) {
+                let version = counterparts
+                    .of_versioned
+                    .get(pair.0)
+                    .and_then(|_| version_of(&ours));
+                if (version.is_some() && version <= version_of(&theirs)) || ours == theirs {
+                    caught_up.push(*pair);
+                }
+            }
+        }
+        Ok(caught_up)
+    }
+}

@@ -1,0 +1,51 @@
+//! An engine's rules for the files that a reader shares with the volume.
+
+use std::ops::Range;
+
+use quorate_volume::PagesError;
+
+use crate::error::FsError;
+
+/// The rules. Paths are relative to the root, as in `base/5/1259`.
+#[derive(Clone)]
+pub struct Sharing {
+    /// The kind of a file that is shared; none for one that is the reader's alone.
+    pub kind_of: fn(&str) -> Option<FileKind>,
+    /// The number of the last change of a [`FileKind::Versioned`] page, if it has one.
+    pub version_of: fn(&[u8]) -> Option<u64>,
+    /// The file that says where recovery starts. It is not shared, and is written in place.
+    pub checkpoint_file: &'static str,
+    /// The bytes of its first page that say so.
+    pub checkpoint_bytes: Range<usize>,
+}
+
+/// How to tell that the volume has what a reader wrote to a shared file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileKind {
+    /// The engine's log. A reader only writes what the volume already has.
+    Log,
+    /// The volume's page has the same version or a later one.
+    Versioned,
+    /// The volume's page has the same bytes.
+    Plain,
+}
+
+/// Why a reader does not move, or is not handed over. It stays as it was, and the volume is unchanged.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum FollowError {
+    /// Its files or the volume's cannot be read or written.
+    #[error(transparent)]
+    Files(#[from] FsError),
+    /// A handover has begun, so it moves no more.
+    #[error("the reader is taking the volume over")]
+    HandingOver,
+    /// The volume has no counterpart of so many pages.
+    #[error("{0} pages of the reader are not in the volume")]
+    TooDifferent(usize),
+}
+
+impl From<PagesError> for FollowError {
+    fn from(error: PagesError) -> FollowError {
+        FollowError::Files(error.into())
+    }
+}

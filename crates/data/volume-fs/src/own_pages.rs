@@ -1,0 +1,157 @@
+//! The pages that a reader has written itself, in a local file that does not outlive its mount.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::{Bytes, BytesMut};
+use nix::errno::Errno;
+use nix::fcntl::{FallocateFlags, fallocate};
+use quorate_volume::PagesError;
+
+/// The number of a write to an overlay.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Stamp(u64);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct OwnPage {
+    /// Where in the file it lies, counted in pages; none when it reads as zeros.
+    pub(crate) place: Option<u64>,
+    pub(crate) written: Stamp,
+}
+
+pub(crate) struct OwnPages {
+    file: File,
+    page_bytes: usize,
+    pub(crate) pages: BTreeMap<u64, OwnPage>,
+    free: BTreeSet<u64>,
+    end: u64,
+    pub(crate) last: Stamp,
+    /// For reports, which must not wait for a write.
+    pub(crate) bytes_used: Arc<AtomicU64>,
+}
+
+impl OwnPages {
+    pub(crate) fn create(path: &Path, page_bytes: usize) -> io::Result<OwnPages> {
+        Ok(OwnPages {
+            file: File::options()
+                .read(true)
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .open(path)?,
+            page_bytes,
+            pages: BTreeMap::new(),
+            free: BTreeSet::new(),
+            end: 0,
+            last: Stamp(0),
+            bytes_used: Arc::default(),
+        })
+    }
+
+    fn count(&self) {
+        let bytes = self.offset(self.end - self.free.len() as u64);
+        self.bytes_used.store(bytes, Ordering::Relaxed);
+    }
+
+    fn offset(&self, place: u64) -> u64 {
+        place * self.page_bytes as u64
+    }
+
+    pub(crate) fn read(&self, page: u64) -> Result<Option<Bytes>, PagesError> {
+        let Some(own) = self.pages.get(&page) else {
+            return Ok(None);
+        };
+        let mut bytes = BytesMut::zeroed(self.page_bytes);
+        if let Some(place) = own.place {
+            self.file
+                .read_exact_at(&mut bytes, self.offset(place))
+                .map_err(failed)?;
+        }
+        Ok(Some(bytes.freeze()))
+    }
+
+    pub(crate) fn place_of(&self, page: u64) -> Option<u64> {
+        self.pages.get(&page)?.place
+    }
+
+    /// Writes a whole page, or a part of one that has a place.
+    pub(crate) fn write(
+        &mut self,
+        page: u64,
+        offset: usize,
+        data: &[u8],
+    ) -> Result<(), PagesError> {
+        let place = self
+            .place_of(page)
+            .or(self.free.first().copied())
+            .unwrap_or(self.end);
+        self.file
+            .write_all_at(data, self.offset(place) + offset as u64)
+            .map_err(failed)?;
+        self.free.remove(&place);
+        self.end = self.end.max(place + 1);
+        self.note(page, Some(place));
+        self.count();
+        Ok(())
+    }
+
+    /// Has a page read as zeros.
+    pub(crate) fn discard(&mut self, page: u64) {
+        self.forget(page);
+        self.note(page, None);
+    }
+
+    fn note(&mut self, page: u64, place: Option<u64>) {
+        self.last.0 += 1;
+        self.pages.insert(
+            page,
+            OwnPage {
+                place,
+                written: self.last,
+            },
+        );
+    }
+
+    pub(crate) fn forget(&mut self, page: u64) {
+        self.free
+            .extend(self.pages.remove(&page).and_then(|own| own.place));
+        self.count();
+    }
+
+    /// Gives the disk back the next run of free places from `from` on, and says where to go on. The runs are short, because
+    /// the engine's reads and writes wait meanwhile.
+    pub(crate) fn punch(&self, from: u64) -> Result<Option<u64>, PagesError> {
+        const RUN_PAGES_MAX: usize = 512;
+        let Some(first) = self.free.range(from..).next().copied() else {
+            return Ok(None);
+        };
+        let run = self.free.range(first..).zip(first..).take(RUN_PAGES_MAX);
+        let len = run.take_while(|(free, next)| *free == next).count() as u64;
+        let how = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+        match fallocate(
+            &self.file,
+            how,
+            self.offset(first).cast_signed(),
+            self.offset(len).cast_signed(),
+        ) {
+            Ok(()) => Ok(Some(first + len)),
+            // Free places are used again all the same.
+            Err(Errno::EOPNOTSUPP) => Ok(None),
+            Err(error) => Err(failed(error.into())),
+        }
+    }
+}
+
+fn failed(error: io::Error) -> PagesError {
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+            PagesError::NoSpace(format!("overlay: {error}"))
+        }
+        _ => PagesError::Unavailable(format!("overlay: {error}")),
+    }
+}

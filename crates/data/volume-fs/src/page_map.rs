@@ -1,0 +1,110 @@
+//! A map from one numbering of pages to another, kept as runs: its size follows the extents, not the data.
+
+use std::collections::BTreeMap;
+
+use crate::allocate::Run;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct PageMap(BTreeMap<u64, Run>);
+
+impl PageMap {
+    pub(crate) fn get(&self, page: u64) -> Option<u64> {
+        let (first, to) = self.0.range(..=page).next_back()?;
+        (page - first < to.len).then(|| to.start + (page - first))
+    }
+
+    /// Maps the pages from `first` on, none of which is mapped yet.
+    pub(crate) fn insert(&mut self, first: u64, mut to: Run) {
+        let after = first + to.len;
+        if let Some(next) = self.0.get(&after).filter(|next| next.start == to.end()) {
+            to.len += next.len;
+            self.0.remove(&after);
+        }
+        match self.0.range_mut(..first).next_back() {
+            Some((at, before)) if at + before.len == first && before.end() == to.start => {
+                before.len += to.len
+            }
+            _ => drop(self.0.insert(first, to)),
+        }
+    }
+
+    pub(crate) fn remove(&mut self, page: u64) {
+        let Some((&first, &to)) = self.0.range(..=page).next_back() else {
+            return;
+        };
+        let before = page - first;
+        if before >= to.len {
+            return;
+        }
+        self.0.remove(&first);
+        let parts = [(0, before), (before + 1, to.len - before - 1)];
+        for (skipped, len) in parts.into_iter().filter(|(_, len)| *len > 0) {
+            self.0.insert(
+                first + skipped,
+                Run {
+                    start: to.start + skipped,
+                    len,
+                },
+            );
+        }
+    }
+
+    /// The pages that are mapped.
+    pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
+        self.0.iter().map(|(first, to)| Run {
+            start: *first,
+            len: to.len,
+        })
+    }
+
+    /// Cuts a run into pieces, each with the target of its first page, or with none if it is not mapped.
+    pub(crate) fn pieces(&self, run: Run) -> impl Iterator<Item = (Run, Option<u64>)> {
+        let mut start = run.start;
+        std::iter::from_fn(move || {
+            if start >= run.end() {
+                return None;
+            }
+            let target = self.get(start);
+            let end = match target {
+                Some(_) => self
+                    .0
+                    .range(..=start)
+                    .next_back()
+                    .map(|(first, to)| first + to.len),
+                None => self.0.range(start..).next().map(|(first, _)| *first),
+            };
+            let piece = Run {
+                start,
+                len: end.unwrap_or(u64::MAX).min(run.end()) - start,
+            };
+            start = piece.end();
+            Some((piece, target))
+        })
+    }
+
+    /// The part of this map whose pages `other` maps too.
+    pub(crate) fn within(&self, other: &PageMap) -> PageMap {
+        let pieces = other.runs().flat_map(|run| self.pieces(run));
+        pieces
+            .filter_map(|(piece, to)| {
+                Some((
+                    piece.start,
+                    Run {
+                        start: to?,
+                        len: piece.len,
+                    },
+                ))
+            })
+            .collect()
+    }
+}
+
+impl FromIterator<(u64, Run)> for PageMap {
+    fn from_iter<I: IntoIterator<Item = (u64, Run)>>(runs: I) -> PageMap {
+        let mut map = PageMap::default();
+        for (first, to) in runs {
+            map.insert(first, to);
+        }
+        map
+    }
+}

@@ -1,0 +1,67 @@
+//! A damaged page is taken from a peer.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::calls::{PagesRead, READ, ReadFrom, SegmentError};
+use crate::host::cell::{Cell, disk};
+use crate::host::fill::CALL_TIMEOUT;
+use crate::host::segment_host::SegmentHost;
+use crate::protocol::{Lsn, PageId};
+
+impl SegmentHost {
+    pub(super) async fn mend(
+        &self,
+        cell: &Arc<Cell>,
+        page: PageId,
+        version: Lsn,
+    ) -> Result<(), SegmentError> {
+        tracing::warn!(segment = %cell.id, %page, %version, "a page is damaged and is fetched from a peer");
+        // A peer whose copy is damaged too asks back.
+        let Ok(_one) = cell.mending.try_lock() else {
+            return Err(SegmentError::Disk(format!("page {page} is damaged")));
+        };
+        // Peers no longer read at an old version's LSN, even if the page has not changed since.
+        let newest = cell.lock().core.coalescible(Lsn(u64::MAX));
+        for at in [version, newest] {
+            let Some(bytes) = self.page_of_peer(cell, page, at).await else {
+                continue;
+            };
+            let (store, id) = (self.store.clone(), cell.id.clone());
+            let put = tokio::task::spawn_blocking(move || {
+                let lsn = store.version_to_mend(&id, page, version, at)?;
+                lsn.map(|lsn| store.put_page(&id, page, lsn, &bytes))
+                    .transpose()
+            });
+            if put
+                .await
+                .expect("putting a page does not panic")
+                .map_err(|e| disk(&e))?
+                .is_some()
+            {
+                return Ok(());
+            }
+        }
+        Err(SegmentError::Disk(format!(
+            "page {page} is damaged, and no peer has it as it was at {version}"
+        )))
+    }
+
+    async fn page_of_peer(&self, cell: &Cell, page: PageId, at: Lsn) -> Option<Bytes> {
+        for (segment, place) in self.peers(&cell.id) {
+            let question = ReadFrom {
+                segment,
+                pages: vec![page],
+                at,
+            };
+            let call = self
+                .caller
+                .call(&place.node, place.address, READ, &question, CALL_TIMEOUT);
+            if let Ok(PagesRead::Ok(mut read)) = call.await {
+                return read.pop();
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,103 @@
+//! Changes of pages and rows that take effect together.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
+
+use fjall::OwnedWriteBatch;
+
+use super::files::{Page, PageFiles};
+use super::index::PageStore;
+use super::rows::{
+    FILE_USAGE, Stored, VersionKey, numbered_key, seal_address, seal_value, version_key,
+};
+use crate::protocol::{Compressed, Lsn, PageId};
+use crate::store::error::StoreError;
+
+pub(in crate::store) struct Batch {
+    /// Rows other than versions.
+    pub(super) rows: OwnedWriteBatch,
+    /// Versions to write, or with `None` to remove.
+    pub(super) versions: BTreeMap<VersionKey, Option<Page>>,
+}
+
+impl Batch {
+    /// Adds a version. Its content has no zeros at its end.
+    pub(in crate::store) fn put(&mut self, number: u32, page: PageId, lsn: Lsn, bytes: Compressed) {
+        self.versions
+            .insert(version_key(number, page, lsn), Some(bytes.into()));
+    }
+
+    pub(in crate::store) fn remove(&mut self, number: u32, page: PageId, lsn: Lsn) {
+        self.versions.insert(version_key(number, page, lsn), None);
+    }
+}
+
+impl PageStore {
+    pub(in crate::store) fn batch(&self) -> Batch {
+        Batch {
+            rows: self.db.batch(),
+            versions: BTreeMap::new(),
+        }
+    }
+
+    pub(in crate::store) fn commit(&self, batch: Batch) -> Result<(), StoreError> {
+        self.commit_to(&mut self.files(), batch)
+    }
+
+    pub(super) fn commit_to(&self, files: &mut PageFiles, batch: Batch) -> Result<(), StoreError> {
+        let Batch { mut rows, versions } = batch;
+        let (mut pages, mut replaced) = (Vec::new(), Vec::new());
+        for (key, page) in versions {
+            // Looked up here, under the lock: the page may have moved since the caller saw it.
+            if let Some(Stored::At(old)) = self.version(key)?.map(|version| version.stored) {
+                replaced.push(old);
+            }
+            match page {
+                None => rows.remove(&self.rows, key),
+                Some(page) if page.plain_bytes == 0 => {
+                    rows.insert(&self.rows, key, seal_value(&key, &[]))
+                }
+                Some(page) => pages.push((key, page)),
+            }
+        }
+        let added = files.append(&pages)?;
+        let touched: BTreeSet<u32> = added.iter().chain(&replaced).map(|at| at.file).collect();
+        let live_of = |file| {
+            files
+                .usage
+                .get(&file)
+                .map(|usage| usage.live)
+                .unwrap_or_default()
+        };
+        let mut live: BTreeMap<_, _> = touched
+            .into_iter()
+            .map(|file| (file, live_of(file)))
+            .collect();
+        for ((key, _), address) in pages.iter().zip(added) {
+            rows.insert(&self.rows, *key, seal_address(key, address));
+            live.entry(address.file).or_default().add(address);
+        }
+        for address in replaced {
+            live.entry(address.file).or_default().remove(address);
+        }
+        for (file, live) in &live {
+            let key = numbered_key(FILE_USAGE, *file);
+            if live.stored_bytes == 0 {
+                rows.remove(&self.rows, key);
+            } else {
+                let content = postcard::to_stdvec(live).expect("a row of numbers encodes");
+                rows.insert(&self.rows, &key, seal_value(&key, &content));
+            }
+        }
+        let applying = self
+            .applying
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        rows.commit()?;
+        drop(applying);
+        for (file, live) in live {
+            files.usage.entry(file).or_default().live = live;
+        }
+        Ok(())
+    }
+}

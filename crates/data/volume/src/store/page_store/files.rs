@@ -1,0 +1,224 @@
+//! The files that hold pages.
+//!
+//! ```text
+//! file   magic 8 · version 4 · entries
+//! entry  the key of its row 21 · stored bytes 4 · the compressed page
+//! ```
+//!
+//! Rows hold the checksums. Each start begins a new file, so nothing is appended behind a torn end.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use bytes::{Buf, BufMut, Bytes};
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::rows::{Address, VersionKey};
+use crate::protocol::Compressed;
+
+const HEADER: &[u8; 12] = b"QvolPage\x02\0\0\0";
+const ENTRY_HEADER_BYTES: usize = size_of::<VersionKey>() + size_of::<u32>();
+const SUFFIX: &str = ".pages";
+
+/// A page on its way into a file. A page that moves keeps its checksum, so damage moves with it.
+pub(super) struct Page {
+    pub(super) bytes: Bytes,
+    pub(super) plain_bytes: usize,
+    pub(super) checksum: u64,
+}
+
+impl From<Compressed> for Page {
+    fn from(page: Compressed) -> Page {
+        Page {
+            plain_bytes: page.plain_bytes(),
+            checksum: xxh3_64(&page.0),
+            bytes: page.0,
+        }
+    }
+}
+
+/// The entries of a file that rows point to, with their headers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Live {
+    pub(super) stored_bytes: u64,
+    pub(super) plain_bytes: u64,
+}
+
+impl Live {
+    /// Stands in for a damaged count. No removals bring it to zero, so the file stays.
+    pub(super) const UNKNOWN: Live = Live {
+        stored_bytes: 1 << 40,
+        plain_bytes: 0,
+    };
+
+    pub(super) fn add(&mut self, address: Address) {
+        self.stored_bytes += (ENTRY_HEADER_BYTES + address.stored_bytes) as u64;
+        self.plain_bytes += (ENTRY_HEADER_BYTES + address.plain_bytes) as u64;
+    }
+
+    pub(super) fn remove(&mut self, address: Address) {
+        let less = |all: u64, bytes| all.saturating_sub((ENTRY_HEADER_BYTES + bytes) as u64);
+        self.stored_bytes = less(self.stored_bytes, address.stored_bytes);
+        self.plain_bytes = less(self.plain_bytes, address.plain_bytes);
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct FileUsage {
+    pub(super) file_bytes: u64,
+    pub(super) live: Live,
+    /// Damage hides some of its live entries, so it stays until their rows are replaced.
+    pub(super) is_stuck: bool,
+}
+
+/// The folder of page files. It keeps none open for reading: a node may have many thousands.
+#[derive(Clone)]
+pub(super) struct PageFolder(PathBuf);
+
+impl PageFolder {
+    pub(super) fn open(folder: &Path) -> io::Result<PageFolder> {
+        fs::create_dir_all(folder)?;
+        File::open(folder.join(".."))?.sync_all()?;
+        Ok(PageFolder(folder.to_owned()))
+    }
+
+    pub(super) fn path(&self, file: u32) -> PathBuf {
+        self.0.join(format!("{file:08x}{SUFFIX}"))
+    }
+
+    /// A page; none if its file is gone, too short or damaged.
+    pub(super) fn read(&self, address: Address) -> io::Result<Option<Bytes>> {
+        let mut bytes = vec![0; address.stored_bytes];
+        let file = File::open(self.path(address.file));
+        match file.and_then(|file| file.read_exact_at(&mut bytes, address.offset)) {
+            Ok(()) if xxh3_64(&bytes) == address.checksum => Ok(Compressed(bytes.into()).plain()),
+            Ok(()) => Ok(None),
+            Err(e)
+                if matches!(
+                    e.kind(),
+                    io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof
+                ) =>
+            {
+                Ok(None)
+            }
+            Err(e) => Err(e),
+        }
+    }
+
+    /// The key, offset and bytes of each entry, up to the first one that is cut off.
+    pub(super) fn entries(&self, file: u32) -> io::Result<Vec<(VersionKey, u64, Bytes)>> {
+        let all = match fs::read(self.path(file)) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Bytes::new(),
+            read => read?.into(),
+        };
+        let mut rest = all.slice(HEADER.len().min(all.len())..);
+        let next = || {
+            let mut key = VersionKey::default();
+            rest.try_copy_to_slice(&mut key).ok()?;
+            let length = rest.try_get_u32_le().ok()? as usize;
+            let offset = (all.len() - rest.len()) as u64;
+            (length <= rest.len()).then(|| (key, offset, rest.split_to(length)))
+        };
+        Ok(std::iter::from_fn(next).collect())
+    }
+}
+
+/// The writing side of the files.
+pub(super) struct PageFiles {
+    folder: PageFolder,
+    file_bytes_max: u64,
+    pub(super) usage: BTreeMap<u32, FileUsage>,
+    next_number: u32,
+    newest: Option<(u32, File)>,
+}
+
+impl PageFiles {
+    pub(super) fn open(
+        folder: PageFolder,
+        file_bytes_max: u64,
+        live: Vec<(u32, Live)>,
+    ) -> io::Result<PageFiles> {
+        let mut usage: BTreeMap<u32, FileUsage> = BTreeMap::new();
+        for (number, live) in live {
+            usage.entry(number).or_default().live = live;
+        }
+        for entry in fs::read_dir(&folder.0)? {
+            let entry = entry?;
+            let name = entry.file_name();
+            let hex = name.to_str().and_then(|name| name.strip_suffix(SUFFIX));
+            if let Some(Ok(number)) = hex.map(|hex| u32::from_str_radix(hex, 16)) {
+                usage.entry(number).or_default().file_bytes = entry.metadata()?.len();
+            }
+        }
+        Ok(PageFiles {
+            next_number: usage.last_key_value().map_or(0, |(last, _)| last + 1),
+            folder,
+            file_bytes_max,
+            usage,
+            newest: None,
+        })
+    }
+
+    /// The file that still takes pages.
+    pub(super) fn newest(&self) -> Option<u32> {
+        self.newest.as_ref().map(|(number, _)| *number)
+    }
+
+    /// Writes and syncs pages, and returns their addresses in the same order.
+    pub(super) fn append(&mut self, pages: &[(VersionKey, Page)]) -> io::Result<Vec<Address>> {
+        if pages.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (number, file) = match self.newest.take() {
+            Some(newest) => newest,
+            None => self.create()?,
+        };
+        let usage = self.usage.entry(number).or_default();
+        let sizes = pages
+            .iter()
+            .map(|(_, page)| ENTRY_HEADER_BYTES + page.bytes.len());
+        let mut out = Vec::with_capacity(HEADER.len() + sizes.sum::<usize>());
+        if usage.file_bytes == 0 {
+            out.put_slice(HEADER);
+        }
+        let mut addresses = Vec::with_capacity(pages.len());
+        for (key, page) in pages {
+            out.put_slice(key);
+            out.put_u32_le(u32::try_from(page.bytes.len()).expect("pages are small"));
+            addresses.push(Address {
+                file: number,
+                offset: usage.file_bytes + out.len() as u64,
+                stored_bytes: page.bytes.len(),
+                plain_bytes: page.plain_bytes,
+                checksum: page.checksum,
+            });
+            out.put_slice(&page.bytes);
+        }
+        file.write_all_at(&out, usage.file_bytes)?;
+        file.sync_data()?;
+        usage.file_bytes += out.len() as u64;
+        self.newest = (usage.file_bytes < self.file_bytes_max).then_some((number, file));
+        Ok(addresses)
+    }
+
+    fn create(&mut self) -> io::Result<(u32, File)> {
+        let number = self.next_number;
+        self.next_number += 1;
+        let file = File::create_new(self.folder.path(number))?;
+        File::open(&self.folder.0)?.sync_all()?;
+        Ok((number, file))
+    }
+
+    /// Removes a file. If a crash brings it back, it has no live entry and goes again.
+    pub(super) fn remove(&mut self, number: u32) -> io::Result<()> {
+        self.usage.remove(&number);
+        match fs::remove_file(self.folder.path(number)) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+}

@@ -1,0 +1,436 @@
+//! The index of pages: their versions, and the segments and layers that they belong to.
+
+use std::collections::HashSet;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
+
+use bytes::{Bytes, BytesMut};
+use fjall::{Keyspace, KeyspaceCreateOptions, Readable, Snapshot};
+use serde::{Deserialize, Serialize};
+
+use quorate_journal::Database;
+
+use super::batch::Batch;
+use super::files::{Live, PageFiles, PageFolder};
+use super::rows::{
+    FILE_USAGE, LAYER, LAYERS, META, MIGRATED, SUPERSEDED, Stored, VERSION, Version, VersionKey,
+    number_at, number_of, numbered_key, open_value, read_version, seal_value, superseded_key,
+    version_key,
+};
+use crate::protocol::{Lsn, PageId, SegmentId};
+use crate::store::error::StoreError;
+use crate::store::kept::Kept;
+use crate::store::layers::Layers;
+use crate::store::options::Options;
+
+/// Rows are small, so this is many of them. A start reads as much of the journal again.
+const MEMTABLE_BYTES: u64 = 16 << 20;
+
+/// Rows that are removed with one batch, at most.
+const REMOVED_ROWS_MAX: usize = 4_096;
+
+/// What is stored of a segment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::store) struct Meta {
+    pub(in crate::store) id: SegmentId,
+    pub(in crate::store) page_bytes: u32,
+    pub(in crate::store) coalesced_to: Lsn,
+    pub(in crate::store) oldest: Lsn,
+    pub(in crate::store) stored_bytes: u64,
+}
+
+/// Where a row stands that says of a version by which one it is superseded.
+#[derive(Clone, Copy)]
+pub(in crate::store) struct SupersededKey([u8; 29]);
+
+impl SupersededKey {
+    /// Before all of a layer.
+    pub(in crate::store) fn first(number: u32) -> SupersededKey {
+        SupersededKey(superseded_key(number, Lsn(0), PageId(0), Lsn(0)))
+    }
+}
+
+/// What a look at superseded versions has removed.
+#[derive(Default)]
+pub(in crate::store) struct Removed {
+    pub(in crate::store) rows: usize,
+    pub(in crate::store) bytes: u64,
+    /// Where to go on; none at the end.
+    pub(in crate::store) next: Option<SupersededKey>,
+}
+
+pub(in crate::store) struct PageStore {
+    pub(super) db: Database,
+    pub(super) rows: Keyspace,
+    pub(super) folder: PageFolder,
+    files: Mutex<PageFiles>,
+    /// Held for writing while a batch enters the database row by row.
+    pub(super) applying: RwLock<()>,
+    /// The last version that is known to be in format 2; none once all are. Held while space is reclaimed.
+    pub(super) migrated_to: Mutex<Option<VersionKey>>,
+}
+
+impl PageStore {
+    /// Opens `pages` and `page-files` in the store's folder.
+    pub(in crate::store) fn open(
+        folder: &Path,
+        options: &Options,
+    ) -> Result<PageStore, StoreError> {
+        let db = Database::open(&folder.join("pages"), |builder| {
+            builder
+                .manual_journal_persist(true)
+                .cache_size(options.page_cache_bytes)
+        })?;
+        let rows = db.keyspace("pages", || {
+            KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES)
+        })?;
+        let mut live = Vec::new();
+        for row in rows.prefix([FILE_USAGE]) {
+            let (key, value) = row.into_inner()?;
+            let count =
+                open_value(&key, &value)?.and_then(|bytes| postcard::from_bytes(bytes).ok());
+            live.push((number_of(&key), count.unwrap_or(Live::UNKNOWN)));
+        }
+        let folder = PageFolder::open(&folder.join("page-files"))?;
+        let files = PageFiles::open(folder.clone(), options.page_file_bytes, live)?;
+        // Only format 1 kept values apart from their keys.
+        let migrates = rows.is_kv_separated() && !rows.contains_key([MIGRATED])?;
+        Ok(PageStore {
+            db,
+            rows,
+            folder,
+            files: Mutex::new(files),
+            applying: RwLock::default(),
+            migrated_to: Mutex::new(migrates.then(VersionKey::default)),
+        })
+    }
+
+    /// The rows between two batches. The keyspace's own reads see half of a batch, in which a page may have no version.
+    fn snapshot(&self) -> Snapshot {
+        let _between = self.applying.read().unwrap_or_else(PoisonError::into_inner);
+        self.db.snapshot()
+    }
+
+    /// The right to change versions.
+    pub(super) fn files(&self) -> MutexGuard<'_, PageFiles> {
+        self.files.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn version(&self, key: VersionKey) -> Result<Option<Version>, StoreError> {
+        let value = self.rows.get(key).map_err(StoreError::from).transpose();
+        or_damaged(key, value.map(|value| Version::decode(key, &value?)))
+    }
+
+    /// A version's bytes, without the zeros at their end. `BadPage` if they are damaged, `TooOld` if it was removed meanwhile.
+    pub(in crate::store) fn content(
+        &self,
+        segment: &SegmentId,
+        version: &Version,
+    ) -> Result<Bytes, StoreError> {
+        let bytes = match &version.stored {
+            Stored::Inline(bytes) => Some(bytes.clone()),
+            Stored::Damaged => None,
+            Stored::At(address) => match self.folder.read(*address)? {
+                Some(bytes) => Some(bytes),
+                None => match self.version(version.key)? {
+                    Some(same) if same == *version => None,
+                    Some(moved) => return self.content(segment, &moved),
+                    None => {
+                        return Err(StoreError::TooOld {
+                            at: version.lsn,
+                            oldest: version.lsn.next(),
+                        });
+                    }
+                },
+            },
+        };
+        bytes.ok_or_else(|| StoreError::BadPage {
+            segment: segment.clone(),
+            page: version.page,
+            version: version.lsn,
+        })
+    }
+
+    /// Makes durable what was committed.
+    pub(in crate::store) fn persist(&self) -> Result<(), StoreError> {
+        Ok(self.db.sync()?)
+    }
+
+    /// All segments of which something is stored, by number; none where the row is damaged.
+    pub(in crate::store) fn metas(&self) -> Result<Vec<(u32, Option<Meta>)>, StoreError> {
+        let mut metas = Vec::new();
+        for row in self.rows.prefix([META]) {
+            let (key, value) = row.into_inner()?;
+            let number = key.get(1..5).and_then(|bytes| bytes.try_into().ok());
+            let content = open_value(&key, &value)?;
+            let meta = content.and_then(|bytes| postcard::from_bytes(bytes).ok());
+            if let Some(number) = number.map(u32::from_be_bytes) {
+                metas.push((number, meta));
+            }
+        }
+        Ok(metas)
+    }
+
+    pub(in crate::store) fn put_meta(&self, batch: &mut Batch, number: u32, meta: &Meta) {
+        let key = numbered_key(META, number);
+        let content = postcard::to_stdvec(meta).expect("a row of numbers and names encodes");
+        let value = seal_value(&key, &content);
+        batch.rows.insert(&self.rows, key, value);
+    }
+
+    /// The newest version of a page at or below `at`.
+    pub(in crate::store) fn newest(
+        &self,
+        number: u32,
+        page: PageId,
+        at: Lsn,
+    ) -> Result<Option<Version>, StoreError> {
+        let from = version_key(number, page, at);
+        let to = version_key(number, page, Lsn(0));
+        or_damaged(
+            from,
+            self.snapshot()
+                .range(&self.rows, from..=to)
+                .next()
+                .map(read_version),
+        )
+    }
+
+    /// All versions of pages from `from` on, by page, newest first.
+    pub(in crate::store) fn versions(
+        &self,
+        number: u32,
+        from: PageId,
+    ) -> impl Iterator<Item = Result<Version, StoreError>> {
+        let from = version_key(number, from, Lsn(u64::MAX));
+        let to = version_key(number, PageId(u64::MAX), Lsn(0));
+        self.snapshot()
+            .range(&self.rows, from..=to)
+            .map(read_version)
+    }
+
+    /// The pages from `from` on that have a version, each of them once for each. Their contents are not read.
+    pub(in crate::store) fn pages_stored(
+        &self,
+        number: u32,
+        from: PageId,
+    ) -> impl Iterator<Item = Result<PageId, StoreError>> {
+        let from = version_key(number, from, Lsn(u64::MAX));
+        let to = version_key(number, PageId(u64::MAX), Lsn(0));
+        let rows = self.snapshot().range(&self.rows, from..=to);
+        rows.map(|row| Ok(PageId(number_at(&row.key()?, 5))))
+    }
+
+    /// Notes that the version goes once nobody reads below `by`.
+    pub(in crate::store) fn supersede(
+        &self,
+        batch: &mut Batch,
+        number: u32,
+        by: Lsn,
+        page: PageId,
+        version: Lsn,
+        len: u64,
+    ) {
+        let key = superseded_key(number, by, page, version);
+        let value = seal_value(&key, &len.to_le_bytes());
+        batch.rows.insert(&self.rows, key, value);
+    }
+
+    /// Looks at up to `rows_max` versions from `from` on that are superseded by one at or below `kept.oldest`, and removes those
+    /// that nobody sees.
+    pub(in crate::store) fn remove_superseded(
+        &self,
+        batch: &mut Batch,
+        from: SupersededKey,
+        kept: &Kept,
+        rows_max: usize,
+    ) -> Result<Removed, StoreError> {
+        let number = number_of(&from.0);
+        let to = superseded_key(number, kept.oldest, PageId(u64::MAX), Lsn(u64::MAX));
+        let mut removed = Removed::default();
+        let mut seen = HashSet::new();
+        for (rows, row) in self.rows.range(from.0..=to).enumerate() {
+            let key = row.key()?;
+            if rows == rows_max {
+                let next = key
+                    .as_ref()
+                    .try_into()
+                    .expect("keys of one kind have one length");
+                removed.next = Some(SupersededKey(next));
+                break;
+            }
+            let by = Lsn(number_at(&key, 5));
+            let (page, version) = (PageId(number_at(&key, 13)), Lsn(number_at(&key, 21)));
+            // One that supersedes itself hides what is left of the page.
+            let is_seen = match by == version {
+                true => self.is_hiding(number, page, version, &seen)?,
+                false => kept.needs(version, by),
+            };
+            if is_seen {
+                continue;
+            }
+            let version_key = version_key(number, page, version);
+            if seen.insert(version_key)
+                && let Some(found) = self.version(version_key)?
+            {
+                removed.bytes += found.len;
+                batch.remove(number, page, version);
+            }
+            batch.rows.remove(&self.rows, key);
+            removed.rows += 1;
+        }
+        Ok(removed)
+    }
+
+    /// Whether older versions of a page are there, but for some.
+    fn is_hiding(
+        &self,
+        number: u32,
+        page: PageId,
+        version: Lsn,
+        but: &HashSet<[u8; 21]>,
+    ) -> Result<bool, StoreError> {
+        let older = version_key(number, page, Lsn(version.0.saturating_sub(1)));
+        for row in self.rows.range(older..=version_key(number, page, Lsn(0))) {
+            if !but.contains(row.key()?.as_ref()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Where a segment's pages lie; none when the row is damaged.
+    pub(in crate::store) fn layers_of(&self, number: u32) -> Result<Option<Layers>, StoreError> {
+        let key = numbered_key(LAYERS, number);
+        let Some(value) = self.rows.get(&key)? else {
+            return Ok(Some(Layers::own(number)));
+        };
+        let content = open_value(&key, &value)?;
+        Ok(content.and_then(|bytes| postcard::from_bytes(bytes).ok()))
+    }
+
+    /// Stores where a segment's pages lie from here on; all of it becomes layers.
+    pub(in crate::store) fn put_layers(&self, batch: &mut Batch, number: u32, layers: &Layers) {
+        let key = numbered_key(LAYERS, number);
+        let content = postcard::to_stdvec(layers).expect("a row of numbers encodes");
+        batch
+            .rows
+            .insert(&self.rows, key.clone(), seal_value(&key, &content));
+        for layer in layers.all() {
+            let key = numbered_key(LAYER, layer);
+            batch
+                .rows
+                .insert(&self.rows, key.clone(), seal_value(&key, &[]));
+        }
+    }
+
+    /// All layers, also those that nobody needs.
+    pub(in crate::store) fn layers(&self) -> Result<Vec<u32>, StoreError> {
+        let keys = self.rows.prefix([LAYER]).map(|row| row.key());
+        Ok(keys
+            .map(|key| Ok(number_of(&key?)))
+            .collect::<Result<_, fjall::Error>>()?)
+    }
+
+    /// Whether a number is a layer's.
+    pub(in crate::store) fn is_layer(&self, number: u32) -> Result<bool, StoreError> {
+        Ok(self.rows.contains_key(numbered_key(LAYER, number))?)
+    }
+
+    pub(in crate::store) fn remove_meta(&self, batch: &mut Batch, number: u32) {
+        batch.rows.remove(&self.rows, numbered_key(META, number));
+    }
+
+    pub(in crate::store) fn remove_layers(&self, batch: &mut Batch, number: u32) {
+        batch.rows.remove(&self.rows, numbered_key(LAYERS, number));
+    }
+
+    /// Removes what is stored of a segment, and the pages under its own number unless that became a layer. What lies in layers
+    /// stays, and so does the number's row there.
+    pub(in crate::store) fn remove_segment(&self, number: u32) -> Result<(), StoreError> {
+        if !self.is_layer(number)? {
+            self.remove_pages(number)?;
+        }
+        let mut batch = self.batch();
+        self.remove_meta(&mut batch, number);
+        self.remove_layers(&mut batch, number);
+        self.commit(batch)
+    }
+
+    /// Removes a layer, that it is one last.
+    pub(in crate::store) fn remove_layer(&self, layer: u32) -> Result<(), StoreError> {
+        self.remove_pages(layer)?;
+        Ok(self.rows.remove(numbered_key(LAYER, layer))?)
+    }
+
+    pub(in crate::store) fn remove_pages(&self, number: u32) -> Result<(), StoreError> {
+        for kind in [VERSION, SUPERSEDED] {
+            let mut rows = self.rows.prefix(numbered_key(kind, number)).peekable();
+            while rows.peek().is_some() {
+                let mut batch = self.batch();
+                for row in rows.by_ref().take(REMOVED_ROWS_MAX) {
+                    let key = row.key()?;
+                    match VersionKey::try_from(&key[..]) {
+                        Ok(version) => drop(batch.versions.insert(version, None)),
+                        Err(_) => batch.rows.remove(&self.rows, key),
+                    }
+                }
+                self.commit(batch)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Flips a bit of a stored version, beneath its checksum.
+    #[cfg(test)]
+    pub(in crate::store) fn damage(&self, number: u32, page: PageId, lsn: Lsn) {
+        let key = version_key(number, page, lsn);
+        let Stored::At(address) = self.version(key).unwrap().unwrap().stored else {
+            return self.damage_row(&key);
+        };
+        let path = self.folder.path(address.file);
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[address.offset as usize + address.stored_bytes - 1] ^= 1;
+        std::fs::write(path, bytes).unwrap();
+    }
+
+    /// Flips a bit of what is stored of a segment.
+    #[cfg(test)]
+    pub(in crate::store) fn damage_meta(&self, number: u32) {
+        self.damage_row(&numbered_key(META, number));
+    }
+
+    /// Flips a bit of what is stored of where a segment's pages lie.
+    #[cfg(test)]
+    pub(in crate::store) fn damage_layers(&self, number: u32) {
+        self.damage_row(&numbered_key(LAYERS, number));
+    }
+
+    #[cfg(test)]
+    fn damage_row(&self, key: &[u8]) {
+        let mut value = self.rows.get(key).unwrap().unwrap().to_vec();
+        *value.last_mut().unwrap() ^= 1;
+        self.rows.insert(key, value).unwrap();
+    }
+}
+
+/// A row that fails the database's own checksum is a damaged version.
+fn or_damaged(
+    key: VersionKey,
+    found: Option<Result<Version, StoreError>>,
+) -> Result<Option<Version>, StoreError> {
+    match found {
+        Some(Err(StoreError::Pages(fjall::Error::Storage(
+            fjall::LsmError::ChecksumMismatch { .. },
+        )))) => Ok(Some(Version::new(key, Stored::Damaged))),
+        found => found.transpose(),
+    }
+}
+
+/// A whole page that starts with these bytes.
+pub(in crate::store) fn with_zeros(bytes: &[u8], page_bytes: u32) -> BytesMut {
+    let mut page = BytesMut::zeroed(page_bytes as usize);
+    let len = bytes.len().min(page.len());
+    page[..len].copy_from_slice(&bytes[..len]);
+    page
+}

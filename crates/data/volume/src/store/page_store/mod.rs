@@ -1,0 +1,16 @@
+//! Pages on disk: compressed in files that only grow, and found through the rows of one fjall database.
+//!
+//! Invariants
+//! - A page is synced in its file before a row points to it. Rows are synced by [`PageStore::persist`]: the log is kept up to there.
+//! - A file is removed only after the rows that stopped pointing to it are synced.
+//! - A file's usage changes in the same batch as the rows that point to it.
+
+mod batch;
+mod files;
+mod index;
+mod reclaim;
+mod rows;
+
+pub(super) use batch::Batch;
+pub(super) use index::{Meta, PageStore, SupersededKey, with_zeros};
+pub(super) use rows::Version;

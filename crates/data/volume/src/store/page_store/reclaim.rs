@@ -1,0 +1,191 @@
+//! Giving space back: live pages move out of sparse files, and out of the rows of format 1.
+//!
+//! Each step is one batch, and a page is readable before and after it. So a crash may come at any point.
+
+use std::ops::Bound;
+use std::sync::PoisonError;
+
+use super::files::{FileUsage, Page, PageFiles};
+use super::index::PageStore;
+use super::rows::{MIGRATED, SUPERSEDED, Stored, VERSION, VersionKey, read_version, seal_value};
+use crate::protocol::Compressed;
+use crate::store::error::StoreError;
+
+/// The most that all files may take, in hundredths of their live pages before compression.
+const SPACE_PERCENT_MAX: u64 = 115;
+/// A file with less live content is rewritten in any case: that frees more than it writes.
+const SPARSE_PERCENT: u64 = 40;
+/// A file with more live content is never rewritten.
+const DENSE_PERCENT: u64 = 90;
+/// Versions that one batch moves.
+const MOVED_ROWS_MAX: usize = 1_024;
+
+impl PageStore {
+    /// Does one step. False if there was nothing to do.
+    pub(in crate::store) fn reclaim(&self) -> Result<bool, StoreError> {
+        let mut migrated_to = self
+            .migrated_to
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let sparsest = sparsest(&self.files());
+        if let Some(file) = sparsest {
+            self.empty_file(file)?;
+        } else if let Some(after) = *migrated_to {
+            *migrated_to = self.migrate(after)?;
+        } else {
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    fn empty_file(&self, file: u32) -> Result<(), StoreError> {
+        let is_live = |files: &PageFiles| files.usage[&file].live.stored_bytes > 0;
+        if is_live(&self.files()) {
+            self.move_live_pages(file)?;
+        }
+        let mut files = self.files();
+        if is_live(&files) {
+            tracing::warn!(
+                file,
+                "a page file is damaged, and stays until its pages are replaced"
+            );
+            files.usage.entry(file).or_default().is_stuck = true;
+            return Ok(());
+        }
+        self.persist()?;
+        Ok(files.remove(file)?)
+    }
+
+    fn move_live_pages(&self, file: u32) -> Result<(), StoreError> {
+        for entries in self.folder.entries(file)?.chunks(MOVED_ROWS_MAX) {
+            let (mut files, mut batch) = (self.files(), self.batch());
+            for (key, offset, bytes) in entries {
+                if let Some(Stored::At(at)) = self.version(*key)?.map(|version| version.stored)
+                    && (at.file, at.offset, at.stored_bytes) == (file, *offset, bytes.len())
+                {
+                    let page = Page {
+                        bytes: bytes.clone(),
+                        plain_bytes: at.plain_bytes,
+                        checksum: at.checksum,
+                    };
+                    batch.versions.insert(*key, Some(page));
+                }
+            }
+            self.commit_to(&mut files, batch)?;
+        }
+        Ok(())
+    }
+
+    /// Moves the pages of some rows after this one into files. Returns the last of these rows; none at the end.
+    fn migrate(&self, after: VersionKey) -> Result<Option<VersionKey>, StoreError> {
+        let (mut files, mut batch) = (self.files(), self.batch());
+        let from = Bound::Excluded(after.to_vec().max(vec![VERSION]));
+        let mut last = None;
+        for row in self
+            .rows
+            .range((from, Bound::Excluded(vec![SUPERSEDED])))
+            .take(MOVED_ROWS_MAX)
+        {
+            let version = read_version(row)?;
+            last = Some(version.key);
+            if let Stored::Inline(bytes) = version.stored {
+                batch
+                    .versions
+                    .insert(version.key, Some(Compressed::of(&bytes).into()));
+            }
+        }
+        self.commit_to(&mut files, batch)?;
+        drop(files);
+        if last.is_none() {
+            self.drop_old_values()?;
+            self.rows.insert([MIGRATED], seal_value(&[MIGRATED], &[]))?;
+        }
+        Ok(last)
+    }
+
+    /// The database frees the pages of format 1 only when it compacts their rows, which small rows seldom bring about.
+    fn drop_old_values(&self) -> Result<(), StoreError> {
+        self.rows.rotate_memtable_and_wait()?;
+        // The first pass finds the values stale, and the second drops their files.
+        self.rows.major_compact()?;
+        self.rows.major_compact()?;
+        Ok(())
+    }
+}
+
+/// The file to empty next, if one is due.
+fn sparsest(files: &PageFiles) -> Option<u32> {
+    let closed = || {
+        files
+            .usage
+            .iter()
+            .filter(|(file, _)| Some(**file) != files.newest())
+    };
+    let taken: u64 = closed().map(|(_, usage)| usage.file_bytes).sum();
+    let data: u64 = closed().map(|(_, usage)| usage.live.plain_bytes).sum();
+    let due_below = if taken * 100 > data * SPACE_PERCENT_MAX {
+        DENSE_PERCENT
+    } else {
+        SPARSE_PERCENT
+    };
+    let live_percent = |usage: &FileUsage| usage.live.stored_bytes * 100 / usage.file_bytes.max(1);
+    let (percent, file) = closed()
+        .filter(|(_, usage)| !usage.is_stuck || usage.live.stored_bytes == 0)
+        .map(|(file, usage)| (live_percent(usage), *file))
+        .min()?;
+    (percent < due_below).then_some(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use fjall::{KeyspaceCreateOptions, KvSeparationOptions};
+
+    use super::super::rows::version_key;
+    use super::*;
+    use crate::protocol::{GroupIndex, Lsn, PageId, SegmentId, VolumeId};
+    use crate::store::Options;
+
+    #[test]
+    fn a_migration_that_is_interrupted_after_any_step_keeps_every_page() {
+        const PAGES: u64 = 2 * MOVED_ROWS_MAX as u64 + 5;
+        let content = |page: u64| (page + 1).to_be_bytes().repeat(200);
+        let folder = tempfile::tempdir().unwrap();
+        {
+            let db =
+                quorate_journal::Database::open(&folder.path().join("pages"), |builder| builder)
+                    .unwrap();
+            let separated = || {
+                KeyspaceCreateOptions::default()
+                    .with_kv_separation(Some(KvSeparationOptions::default()))
+            };
+            let rows = db.keyspace("pages", separated).unwrap();
+            for page in 0..PAGES {
+                let key = version_key(1, PageId(page), Lsn(7));
+                rows.insert(key, seal_value(&key, &content(page))).unwrap();
+            }
+            rows.rotate_memtable_and_wait().unwrap();
+            db.sync().unwrap();
+        }
+        let segment = SegmentId {
+            volume: VolumeId(String::new()),
+            group: GroupIndex(0),
+            copy: 0,
+        };
+        for steps in 0..=4 {
+            let store = PageStore::open(folder.path(), &Options::default()).unwrap();
+            assert!((0..steps).all(|_| store.reclaim().unwrap()));
+            let read = |version| store.content(&segment, &version).unwrap();
+            assert!(
+                store
+                    .versions(1, PageId(0))
+                    .map(Result::unwrap)
+                    .map(read)
+                    .eq((0..PAGES).map(content))
+            );
+            store.persist().unwrap();
+        }
+        let store = PageStore::open(folder.path(), &Options::default()).unwrap();
+        assert!(!store.reclaim().unwrap());
+        assert_eq!(store.rows.blob_file_count(), 0);
+    }
+}

@@ -1,0 +1,242 @@
+//! From writes to records, and when each node gets them.
+//!
+//! - Writes of one page between two syncs become one record. For example, a file that grows changes its metadata with every block.
+//! - A sync sends records only to the quickest nodes that make a write quorum. The others get them in larger batches, or as
+//!   soon as the quorum is late.
+//!
+//! Invariant: no record is a consistency point while a deferred change has no record.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use tokio::sync::Notify;
+use tokio::task::AbortHandle;
+
+use crate::cache::PageCache;
+use crate::layout::{Layout, Place};
+use crate::pages::{Content, PageWrite, PagesError, Point};
+use crate::protocol::{Change, GroupIndex, Lsn, PageId, Record, Writer};
+use crate::writer::delta;
+use crate::writer::group_log::GroupLog;
+
+/// Bytes of records from which all nodes get them, without anybody waiting for a sync.
+const FLUSH_BYTES: usize = 256 << 10;
+/// Pages whose changes wait to become records.
+const DEFERRED_PAGES_MAX: usize = 64;
+/// Bytes of records that may wait for a write quorum before whoever writes has to wait.
+const WAITING_BYTES_MAX: usize = 256 << 20;
+/// Keeps a page in the cache until its change has a record.
+const UNRECORDED: Lsn = Lsn(u64::MAX);
+
+/// What changes while the volume is open.
+pub(super) struct Outgoing {
+    pub(super) core: Writer,
+    /// Only groups that have records which some copy lacks.
+    pub(super) logs: BTreeMap<GroupIndex, GroupLog>,
+    pub(super) senders: BTreeMap<GroupIndex, BTreeMap<Place, Sender>>,
+    pub(super) cache: PageCache,
+    /// Why nothing can be written any more.
+    pub(super) ended: Option<PagesError>,
+    pub(super) compresses: bool,
+    /// Payload bytes of all records so far.
+    pub(super) payload_bytes: u64,
+    unflushed_bytes: usize,
+    /// Pages that were changed in the cache alone, each as its last record left it; none if that is not known.
+    deferred: BTreeMap<PageId, Option<Bytes>>,
+    /// How the last unit ended.
+    point: Point,
+    /// The highest LSN that a sync has waited for.
+    pub(super) awaited: Lsn,
+    zeros: Bytes,
+}
+
+/// The task that sends one group's records to one node.
+pub(super) struct Sender {
+    pub(super) copies: Vec<u32>,
+    pub(super) bell: Arc<Notify>,
+    pub(super) task: AbortHandle,
+    /// Records up to here are to be sent at once.
+    pub(super) due: Lsn,
+    /// The moving average of its calls' times.
+    pub(super) latency: Duration,
+}
+
+impl Sender {
+    fn send_up_to(&mut self, last: Lsn) {
+        if self.due < last {
+            self.due = last;
+            self.bell.notify_one();
+        }
+    }
+}
+
+impl Outgoing {
+    pub(super) fn new(core: Writer, layout: &Layout, cached_pages_max: usize) -> Outgoing {
+        Outgoing {
+            core,
+            logs: BTreeMap::new(),
+            senders: BTreeMap::new(),
+            cache: PageCache::new(cached_pages_max),
+            ended: None,
+            compresses: layout.compresses,
+            payload_bytes: 0,
+            unflushed_bytes: 0,
+            deferred: BTreeMap::new(),
+            point: Point::Consistent,
+            awaited: Lsn(0),
+            zeros: Bytes::from(vec![0; layout.page_bytes as usize]),
+        }
+    }
+
+    pub(super) fn has_room_for(&self, writes: usize) -> bool {
+        let waiting_bytes: usize = self.logs.values().map(GroupLog::bytes).sum();
+        // One mark may come before the unit, and one after it.
+        self.core.room() >= self.deferred.len() + writes + 2 && waiting_bytes < WAITING_BYTES_MAX
+    }
+
+    /// Takes a unit whose partly written pages are cached. Every consistency point from the returned LSN on covers it.
+    pub(super) fn write(&mut self, writes: Vec<PageWrite>, point: Point) -> Lsn {
+        if point == Point::Inside && self.point == Point::Consistent {
+            self.record_deferred();
+        }
+        let was_inside = std::mem::replace(&mut self.point, point) == Point::Inside;
+        for write in writes {
+            self.change(write);
+        }
+        let lsn = if self.deferred.is_empty() {
+            self.core.last()
+        } else {
+            self.core.next()
+        };
+        if was_inside && point == Point::Consistent && self.awaited > self.core.vdl() {
+            // A sync may be waiting for this very point.
+            self.flush_to_quorums();
+        } else if self.deferred.len() >= DEFERRED_PAGES_MAX {
+            self.record_deferred();
+        }
+        if self.unflushed_bytes >= FLUSH_BYTES {
+            self.flush();
+        }
+        self.cache.trim(self.core.vdl());
+        lsn
+    }
+
+    fn change(&mut self, write: PageWrite) {
+        let before = self.cache.get(write.page);
+        let after = match write.content {
+            Content::Discard => self.zeros.clone(),
+            Content::Bytes { data, .. } if data.len() == self.zeros.len() => data,
+            Content::Bytes { offset, data } => {
+                let mut page = BytesMut::from(before.as_deref().expect("the page was fetched"));
+                page[offset..offset + data.len()].copy_from_slice(&data);
+                page.freeze()
+            }
+        };
+        if before.as_ref() != Some(&after) {
+            self.deferred.entry(write.page).or_insert(before);
+            self.cache.written(write.page, after, UNRECORDED);
+        }
+    }
+
+    /// Makes one record of each deferred page. The last one is a consistency point if the last unit ended at one.
+    fn record_deferred(&mut self) {
+        let is_point = self.point == Point::Consistent;
+        if is_point && self.deferred.is_empty() && self.core.open().is_some() {
+            self.append(PageId(0), Change::Mark, is_point);
+        }
+        while let Some((page, before)) = self.deferred.pop_first() {
+            let after = self
+                .cache
+                .get(page)
+                .expect("a deferred page stays in the cache");
+            let change = match before {
+                Some(before) => delta::between(&before, &after).unwrap_or(Change::Mark),
+                None => delta::image(&after),
+            };
+            let lsn = self.append(page, change, is_point && self.deferred.is_empty());
+            self.cache.written(page, after, lsn);
+        }
+    }
+
+    fn append(&mut self, page: PageId, change: Change, is_point: bool) -> Lsn {
+        let allocated = self.core.allocate(page, is_point);
+        let (group, header) = allocated.expect("room and groups were looked at before");
+        let change = if self.compresses {
+            change.compressed()
+        } else {
+            change
+        };
+        self.unflushed_bytes += change.payload_bytes();
+        self.payload_bytes += change.payload_bytes() as u64;
+        self.logs.entry(group).or_default().push(Record {
+            header,
+            page,
+            change,
+        });
+        header.lsn
+    }
+
+    /// Sends everything to all nodes.
+    pub(super) fn flush(&mut self) {
+        self.record_deferred();
+        self.unflushed_bytes = 0;
+        for (group, log) in &self.logs {
+            let senders = self
+                .senders
+                .get_mut(group)
+                .into_iter()
+                .flat_map(BTreeMap::values_mut);
+            senders.for_each(|sender| sender.send_up_to(log.last()));
+        }
+    }
+
+    /// Sends everything to a write quorum of each group, and returns how long that usually takes.
+    pub(super) fn flush_to_quorums(&mut self) -> Duration {
+        self.record_deferred();
+        let (core, mut usual) = (&self.core, Duration::ZERO);
+        for (group, log) in &self.logs {
+            let (Some(senders), Some(membership)) =
+                (self.senders.get_mut(group), core.membership(*group))
+            else {
+                continue;
+            };
+            let is_behind = |copy: &u32| core.reach_of(*group, *copy) < core.quorum_has(*group);
+            let mut senders: Vec<&mut Sender> = senders.values_mut().collect();
+            senders.sort_by_key(|sender| (sender.copies.iter().any(is_behind), sender.latency));
+            let mut asked = BTreeSet::new();
+            for sender in senders {
+                sender.send_up_to(log.last());
+                usual = usual.max(sender.latency);
+                asked.extend(&sender.copies);
+                if membership.is_write_quorum(&asked) {
+                    break;
+                }
+            }
+        }
+        usual
+    }
+
+    pub(super) fn note_latency(&mut self, group: GroupIndex, place: &Place, took: Duration) {
+        if let Some(sender) = self
+            .senders
+            .get_mut(&group)
+            .and_then(|senders| senders.get_mut(place))
+        {
+            sender.latency = (sender.latency * 7 + took) / 8;
+        }
+    }
+
+    /// A copy says how far it reaches. True when VDL rises.
+    pub(super) fn reached(&mut self, group: GroupIndex, copy: u32, scl: Lsn) -> bool {
+        let rises = self.core.reached(group, copy, scl);
+        if let Some(log) = self.logs.get_mut(&group) {
+            log.trim(self.core.all_have(group), self.core.quorum_has(group));
+            if log.bytes() == 0 {
+                self.logs.remove(&group);
+            }
+        }
+        rises
+    }
+}

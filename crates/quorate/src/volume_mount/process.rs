@@ -1,0 +1,126 @@
+//! The life of the process: its orders, its news, and its end.
+
+use std::io::Write;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin};
+use tokio::task::JoinSet;
+
+use quorate_aurora::mount::{MountNews, MountOrder, MountSpec};
+use quorate_installation::processes::runs;
+use quorate_installation::reach::keep_directory;
+use quorate_region::Identity;
+use quorate_region::transport::Caller;
+use quorate_volume::{OpenError, PagesError};
+
+use super::storage::Storage;
+
+/// Time between two words on how the volume stands.
+const TELL_EVERY: Duration = Duration::from_millis(500);
+/// Time between two looks at the node.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How long the end of a killed node may take to reach standard input.
+const END_WITHIN: Duration = Duration::from_secs(1);
+
+/// Runs the mount that the first line of standard input describes.
+pub(crate) fn main() -> ExitCode {
+    tracing_subscriber::fmt()
+        .with_writer(std::io::stderr)
+        .with_ansi(false)
+        .init();
+    // With more workers, each commit would wake several of them.
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build();
+    let runtime = match runtime {
+        Ok(runtime) => runtime,
+        Err(e) => {
+            tracing::error!(error = %e, "no runtime");
+            return ExitCode::FAILURE;
+        }
+    };
+    std::thread::spawn(end_with_node);
+    let ended = runtime.block_on(run());
+    if let Err(e) = &ended {
+        tracing::error!(error = format!("{e:#}"), "the mount has failed");
+        let fenced = matches!(e.downcast_ref(), Some(OpenError::Fenced(_)))
+            || e.downcast_ref() == Some(&PagesError::Fenced);
+        tell(&MountNews::Ended {
+            why: format!("{e:#}"),
+            fenced,
+        });
+    }
+    // Calls that wait for segments, and threads that wait for calls, end with the process.
+    std::process::exit(i32::from(ended.is_err()));
+}
+
+/// Ends this process once its node was killed. Standard input tells that too late when a thread of the node waits for one of
+/// these files: the kernel ends the node after that thread, and the thread waits for this process.
+fn end_with_node() {
+    let node = nix::unistd::getppid().as_raw();
+    while runs(node) {
+        std::thread::sleep(LOOK_EVERY);
+    }
+    std::thread::sleep(END_WITHIN);
+    std::process::exit(1);
+}
+
+pub(super) fn tell(news: &MountNews) {
+    let line = serde_json::to_string(news).expect("news are plain data");
+    // Nobody listens any more only when the node is gone: standard input ends then, too.
+    let _ = writeln!(std::io::stdout().lock(), "{line}");
+}
+
+async fn run() -> anyhow::Result<()> {
+    let mut orders = BufReader::new(tokio::io::stdin()).lines();
+    let Some(line) = orders.next_line().await? else {
+        return Ok(());
+    };
+    let spec: MountSpec =
+        serde_json::from_str(&line).context("unreadable description of a mount")?;
+    let identity = Identity::load(&spec.identity)?;
+    let caller = Arc::new(Caller::new(&identity)?);
+    if let Some(folder) = spec.identity.parent() {
+        keep_directory(&caller, folder)?;
+    }
+    let storage = Arc::new(Storage::new(spec, caller));
+    let telling = async {
+        let at = storage.open().await?;
+        tell(&MountNews::Mounted { at });
+        loop {
+            storage.tell_status();
+            tokio::time::sleep(TELL_EVERY).await;
+        }
+    };
+    let ended = tokio::select! {
+        ended = obey(&mut orders, &storage) => ended,
+        ended = telling => ended,
+        why = storage.ended() => Err(why.into()),
+    };
+    ended.and(storage.detach())
+}
+
+/// Takes orders until there are no more. Steps run beside each other, so that a failover waits for no move.
+async fn obey(orders: &mut Lines<BufReader<Stdin>>, storage: &Arc<Storage>) -> anyhow::Result<()> {
+    let mut steps = JoinSet::new();
+    loop {
+        let line = tokio::select! {
+            line = orders.next_line() => line?,
+            Some(ended) = steps.join_next() => {
+                ended??;
+                continue;
+            }
+        };
+        let Some(line) = line else { return Ok(()) };
+        match serde_json::from_str(&line).context("unreadable order to a mount")? {
+            MountOrder::Layout(layout) => storage.set_layout(layout),
+            MountOrder::Step(number, step) => {
+                drop(steps.spawn(storage.clone().take_step(number, step)))
+            }
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! The volume or the views behind a mount.
+
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::time::Duration;
+
+use tokio::sync::SetOnce;
+use tokio::task::spawn_blocking;
+
+use quorate_aurora::mount::{MountMode, MountNews, MountSpec};
+use quorate_region::transport::Caller;
+use quorate_volume::protocol::{Lsn, VolumeEpoch};
+use quorate_volume::{Layout, OpenOptions, Pages, PagesError, View, Volume};
+use quorate_volume_fs::fuse::{MountOptions, Mounted, mount};
+use quorate_volume_fs::{FileSystem, Follower, FsError, Ino, Overlay, SetAttributes, Stamp};
+
+use super::following::SHARING;
+use super::process::tell;
+
+/// The condition that a view without a writer waits for.
+const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
+/// How long a view waits for its segments.
+pub(super) const VIEW_WITHIN: Duration = Duration::from_secs(20);
+
+pub(super) struct Storage {
+    pub(super) spec: MountSpec,
+    pub(super) caller: Arc<Caller>,
+    pub(super) volume: SetOnce<Arc<Volume>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    views: Vec<Weak<View>>,
+    overlay: Weak<Overlay>,
+    mounted: Option<Mounted>,
+    pub(super) follower: Option<Arc<Follower>>,
+    /// The view to move onto, and the last write before it was opened.
+    pub(super) next_view: Option<(FileSystem, Stamp)>,
+    /// The sealed volume's files, until they are replaced by the reader's.
+    pub(super) sealed: Option<FileSystem>,
+}
+
+impl Storage {
+    pub(super) fn new(spec: MountSpec, caller: Arc<Caller>) -> Storage {
+        Storage {
+            spec,
+            caller,
+            volume: SetOnce::new(),
+            state: Mutex::default(),
+        }
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no holder panics")
+    }
+
+    /// Opens and mounts what the description asks for. Returns the LSN that the files are as of.
+    pub(super) async fn open(self: &Arc<Self>) -> anyhow::Result<Lsn> {
+        let (storage, layout) = (self.clone(), self.spec.layout.clone());
+        match self.spec.mode.clone() {
+            MountMode::Writer { epoch, format } => {
+                let volume = self.open_volume(epoch, layout).await?;
+                let at = volume.status().vdl;
+                spawn_blocking(move || storage.mount_volume(volume, format)).await??;
+                Ok(at)
+            }
+            MountMode::Reader {
+                view,
+                overlay,
+                alone,
+                follows,
+            } => {
+                let (caller, own) = (self.caller.clone(), self.spec.node.clone());
+                let view = if alone {
+                    tell(&MountNews::Opening(SURVEYED.to_owned()));
+                    View::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
+                } else {
+                    View::open(caller, layout, own, view).await?
+                };
+                let at = view.at();
+                let overlay = Arc::new(Overlay::new(self.adopt_view(view), &overlay)?);
+                spawn_blocking(move || storage.mount_overlay(overlay, follows)).await??;
+                Ok(at)
+            }
+        }
+    }
+
+    pub(super) async fn open_volume(
+        &self,
+        epoch: VolumeEpoch,
+        layout: Layout,
+    ) -> anyhow::Result<Arc<Volume>> {
+        let options = OpenOptions {
+            own: self.spec.node.clone(),
+            epoch,
+            cache_bytes: self.spec.cache_bytes,
+        };
+        let mut told = String::new();
+        let opening = Volume::open(self.caller.clone(), layout, &options, |progress| {
+            if told != progress {
+                tell(&MountNews::Opening(progress.clone()));
+                told = progress;
+            }
+        });
+        let volume = Arc::new(opening.await?);
+        anyhow::ensure!(
+            self.volume.set(volume.clone()).is_ok(),
+            "the volume is open already"
+        );
+        Ok(volume)
+    }
+
+    pub(super) fn adopt_view(&self, view: View) -> Arc<View> {
+        let view = Arc::new(view.reading_ahead(self.spec.cache_bytes).released_on_drop());
+        let mut state = self.state();
+        state.views.retain(|view| view.strong_count() > 0);
+        state.views.push(Arc::downgrade(&view));
+        view
+    }
+
+    pub(super) fn mount_volume(&self, volume: Arc<dyn Pages>, format: bool) -> anyhow::Result<()> {
+        if format {
+            FileSystem::format(&volume)?;
+        }
+        self.mount(Arc::new(FileSystem::open(volume)?), false)
+    }
+
+    fn mount_overlay(&self, overlay: Arc<Overlay>, follows: bool) -> anyhow::Result<()> {
+        self.state().overlay = Arc::downgrade(&overlay);
+        if !follows {
+            return self.mount(Arc::new(FileSystem::open(overlay)?), false);
+        }
+        let follower = Arc::new(Follower::open(overlay, SHARING)?);
+        self.state().follower = Some(follower.clone());
+        self.mount(follower.files().clone(), true)
+    }
+
+    fn mount(&self, files: Arc<FileSystem>, direct: bool) -> anyhow::Result<()> {
+        own(&files, self.spec.owner)?;
+        let options = MountOptions {
+            name: self.spec.layout.volume.to_string(),
+            direct,
+            ..MountOptions::default()
+        };
+        let mounted = mount(files, &self.spec.mountpoint, &options)?;
+        self.state().mounted = Some(mounted);
+        Ok(())
+    }
+
+    pub(super) fn detach(&self) -> anyhow::Result<()> {
+        let mounted = self.state().mounted.take();
+        Ok(mounted.map_or(Ok(()), Mounted::detach)?)
+    }
+
+    pub(super) fn set_layout(&self, layout: Layout) {
+        for view in self.state().views.iter().filter_map(Weak::upgrade) {
+            view.set_layout(layout.clone());
+        }
+        if let Some(volume) = self.volume.get() {
+            volume.set_layout(layout);
+        }
+    }
+
+    pub(super) fn tell_status(&self) {
+        let overlay = self.state().overlay.upgrade();
+        match (self.volume.get(), overlay) {
+            (Some(volume), _) => tell(&MountNews::Status(volume.status())),
+            (None, Some(overlay)) => tell(&MountNews::Overlay(overlay.bytes_used())),
+            (None, None) => {}
+        }
+    }
+
+    /// Waits until the volume was opened for writing, and cannot be written any more.
+    pub(super) async fn ended(&self) -> PagesError {
+        self.volume.wait().await.ended().await
+    }
+}
+
+/// The root belongs to whoever the engine runs as, and to nobody else. Once it is mounted only root could say so.
+fn own(files: &FileSystem, (uid, gid): (u32, u32)) -> Result<(), FsError> {
+    let set = SetAttributes {
+        mode: Some(0o700),
+        uid: Some(uid),
+        gid: Some(gid),
+        ..SetAttributes::default()
+    };
+    files.set_attributes(Ino::ROOT, set)?;
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! Keeps a running reader on a recent view of the volume, so that its own pages stay few.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use quorate_rds::agent::StepError;
+use quorate_rds::clusters::model::{Cluster, Volume};
+
+use crate::agent::engine::Server;
+use crate::agent::look::Look;
+use crate::agent::member::Member;
+use crate::mount::MountStep;
+
+/// Growth of the own pages at which a reader moves, unless `aurora_overlay_bytes` asks for less.
+const GROWTH_BYTES_MAX: u64 = 256 << 20;
+/// A reader also moves this often, because segments keep old versions for its view.
+const MOVE_EVERY: Duration = Duration::from_secs(30);
+/// A reader that could not move for this long counts as stuck.
+const STUCK_AFTER: Duration = Duration::from_secs(300);
+
+/// The moves of one mount.
+pub(super) struct Moving {
+    under_way: JoinSet<Result<(), StepError>>,
+    tried: Instant,
+    moved: Instant,
+    /// The least that the own pages took since the last try.
+    least_bytes: u64,
+}
+
+impl Moving {
+    pub(super) fn new() -> Moving {
+        Moving {
+            under_way: JoinSet::new(),
+            tried: Instant::now(),
+            moved: Instant::now(),
+            least_bytes: 0,
+        }
+    }
+
+    pub(super) async fn stop(&mut self) {
+        self.under_way.shutdown().await;
+    }
+
+    fn is_due(&mut self, bytes: u64, growth_bytes: u64) -> bool {
+        if let Some(ended) = self.under_way.try_join_next() {
+            match ended.expect("a move does not panic") {
+                Ok(()) => self.moved = Instant::now(),
+                Err(error) => tracing::info!(%error, "a reader stays on its view for now"),
+            }
+            (self.tried, self.least_bytes) = (Instant::now(), bytes);
+        }
+        self.least_bytes = self.least_bytes.min(bytes);
+        self.under_way.is_empty()
+            && (bytes - self.least_bytes >= growth_bytes || self.tried.elapsed() >= MOVE_EVERY)
+    }
+}
+
+impl Member {
+    fn moving(&self) -> Option<&Moving> {
+        self.mount.as_ref()?.moving.as_ref()
+    }
+
+    pub(super) fn follows_volume(&self) -> bool {
+        self.moving().is_some()
+    }
+
+    pub(super) fn has_moved_lately(&self) -> bool {
+        self.moving()
+            .is_some_and(|moving| moving.moved.elapsed() < STUCK_AFTER)
+    }
+
+    /// Begins a move in the background, if one is due.
+    pub(super) fn keep_moving(
+        &mut self,
+        look: &Look,
+        server: &Server,
+        writer: SocketAddr,
+    ) -> Result<(), StepError> {
+        let layout = self.layout(look)?;
+        let (host, bytes, writer) = (
+            self.host.clone(),
+            self.overlay_bytes(),
+            self.upstream(writer),
+        );
+        let (Some(mount), Some(reader)) = (&mut self.mount, server.sharing.clone()) else {
+            return Ok(());
+        };
+        let Some(moving) = &mut mount.moving else {
+            return Ok(());
+        };
+        if !moving.is_due(
+            bytes,
+            GROWTH_BYTES_MAX.min(host.config.overlay_bytes_max / 4),
+        ) {
+            return Ok(());
+        }
+        let (steps, cluster, epoch) = (
+            mount.process.steps(),
+            look.cluster_id().to_owned(),
+            look.epoch(),
+        );
+        moving.under_way.spawn(async move {
+            steps.take(MountStep::OpenView(layout.clone())).await?;
+            // A writer that was replaced would report less log than the view has.
+            let newest = host.base.catalog.read::<Cluster>(&cluster).await?;
+            if newest.is_none_or(|newest| newest.record.epoch != epoch) {
+                return Err(StepError::Host(String::from(
+                    "the cluster's writer has changed",
+                )));
+            }
+            // The view would read a group that was added meanwhile as zeros.
+            let volume = host.base.catalog.read::<Volume>(&layout.volume.0).await?;
+            if volume.is_none_or(|volume| volume.record.groups.len() != layout.groups.len()) {
+                return Err(StepError::Host(String::from("the volume has grown")));
+            }
+            reader.catch_up(&writer).await?;
+            steps.take(MountStep::MoveView).await
+        });
+        Ok(())
+    }
+}
