@@ -17,7 +17,7 @@ PACKAGES := $(TARGET)/packages
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -100,6 +100,7 @@ tidy: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py bench/backups bench/disasters.py
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging)
 
@@ -203,7 +204,11 @@ bench-elasticache: install $(VENV)/ready ## ElastiCache's figures (BENCH_ARGS="-
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/elasticache.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
-bench-aurora: install $(VENV)/ready ## Aurora's figures (BENCH_ARGS="--only failover --failovers 3").
+bench-aurora: install roots $(VENV)/ready ## Aurora beside a Multi-AZ instance, with 750 MB and under load (BENCH_ARGS="--engine mariadb --mb 2000").
+	cargo build --profile dist --package quorate
+	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests:bench $(PYTHON) -m at_work $(BENCH_ARGS)
+
+bench-aurora-parts: install $(VENV)/ready ## Short runs of Aurora's parts (BENCH_ARGS="--only failover --failovers 3").
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/aurora.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 

@@ -1,4 +1,4 @@
-"""Aurora's figures of docs/benchmarks.md: a cluster beside a synchronous pair of the same region, in turns, in one run.
+"""Short runs of Aurora's parts: a cluster beside a synchronous pair of the same region, in turns, in one run.
 
     python bench/aurora.py --quorate target/dist/quorate [--seconds 5] [--rounds 3] [--failovers 3]
         [--sync-us 500] [--only throughput|latency|bytes|lag|reader|recovery|failover|mariadb|archiving|repair] [--faults kill-engine kill-zone pause-zone]

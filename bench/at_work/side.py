@@ -1,0 +1,70 @@
+"""The measurements that a cluster and a pair have in common."""
+
+import itertools
+import os
+import subprocess
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Any
+
+from harness import ledger  # type: ignore[import-not-found]
+
+from . import meter
+from .loads import Pgbench, Sysbench
+
+BACK_S = 400
+
+
+@dataclass
+class Side:
+    name: str
+    region: Any
+    database: Any
+    load: Pgbench | Sysbench
+    writers_zone: Callable[[], str]
+    seconds: int
+
+    def note(self, what: str, figures: str) -> None:
+        print(f"| {self.name} | {what} | {figures} |", flush=True)
+
+    def fill(self) -> None:
+        folder = self.region.folder
+        os.sync()
+        written, used, began = meter.written_mb(folder), meter.processor_ms(), time.monotonic()
+        self.load.fill()
+        took = time.monotonic() - began
+        meter.settle(folder)
+        self.note("bulk load", f"{took:.1f} s; {meter.written_mb(folder) - written:.0f} MB to the disk")
+        self.note("its processor time, ms", str(dict(meter.processor_ms() - used)))
+
+    def steady(self, what: str = "8 clients") -> None:
+        written, used = meter.written_mb(self.region.folder), meter.processor_ms()
+        rate, p99 = self.load.run(self.seconds)
+        thousands = rate * self.seconds / 1e3
+        each_kb = (meter.written_mb(self.region.folder) - written) / thousands
+        self.note(f"{what}, {self.seconds} s", f"{rate:.0f} tps; p99 {p99:.1f} ms; {each_kb:.1f} kB to the disk each")
+        each = {part: round(ms / thousands) for part, ms in (meter.processor_ms() - used).items()}
+        self.note("a transaction's processor time, µs", str(each))
+
+    def failover(self, what: str = "the writer's zone killed under load") -> None:
+        zone = self.writers_zone()
+        with ledger.Ledger(self.database, writers=1, pause=0.02) as probe, ThreadPoolExecutor() as pool:
+            running = pool.submit(self.load.run, 2 * self.seconds)
+            time.sleep(self.seconds * 2 / 3)
+            if running.done():
+                raise SystemExit(f"the load ended before the fault: {running.exception()}")
+            killed = time.monotonic()
+            self.region.zone("kill", zone)
+            probe.wait_for_more(3, within=BACK_S)
+            if not isinstance(running.exception(), subprocess.CalledProcessError):
+                raise SystemExit("the fault did not reach the load")
+            rate, _ = self.load.run(5)
+            verdict = probe.finish()
+        moments = [killed, *sorted(moment for moment, _ in probe.times if moment > killed)]
+        silence = max(after - before for before, after in itertools.pairwise(moments))
+        self.note(what, f"{silence:.2f} s; {rate:.0f} tps in the next 5 s; {len(verdict.lost)} rows lost")
+        verdict.assert_clean()
+        self.region.zone("start", zone)
+        self.region.run("wait", within=BACK_S)
