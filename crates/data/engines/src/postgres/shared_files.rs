@@ -1,4 +1,4 @@
-//! What a standby may take from its primary's files while it runs. Pure.
+//! The files that a running standby may share with its primary. Pure.
 //!
 //! As in a base backup, a later copy of a logged page is as good as the standby's own, once it has replayed that far.
 //! The offsets are those of `pg_control.h` and `bufpage.h`, which are alike in versions 15 to 18.

@@ -30,7 +30,7 @@ const WAITING_BYTES_MAX: usize = 256 << 20;
 /// Keeps a page in the cache until its change has a record.
 const UNRECORDED: Lsn = Lsn(u64::MAX);
 
-/// What changes while the volume is open.
+/// The mutable state of an open volume.
 pub(super) struct Outgoing {
     pub(super) core: Writer,
     /// Only groups that have records which some copy lacks.

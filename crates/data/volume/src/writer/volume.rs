@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  write ──► change against the cached page ──► LSN ──► log of the page's group ──► one sender for each node
-//!  sync  ──► rings the senders, waits until VDL has passed ◄── how far copies reach ◄──┘
+//!  sync  ──► rings a write quorum, waits until VDL has passed ◄── how far copies reach ◄──┘
 //! ```
 //!
 //! Invariants

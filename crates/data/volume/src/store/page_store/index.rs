@@ -29,7 +29,7 @@ const MEMTABLE_BYTES: u64 = 16 << 20;
 /// Rows that are removed with one batch, at most.
 const REMOVED_ROWS_MAX: usize = 4_096;
 
-/// What is stored of a segment.
+/// The stored metadata of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::store) struct Meta {
     pub(in crate::store) id: SegmentId,
@@ -50,7 +50,7 @@ impl SupersededKey {
     }
 }
 
-/// What a look at superseded versions has removed.
+/// The result of one scan for superseded versions.
 #[derive(Default)]
 pub(in crate::store) struct Removed {
     pub(in crate::store) rows: usize,
