@@ -428,7 +428,7 @@ async fn join_region(
 /// Tells the catalog that this node is there; until it is told.
 async fn register(catalog: &Catalog, info: &NodeInfo) {
     let record = NodeRecord {
-        volume_format: quorate_volume::RECORD_FORMAT,
+        volume_format: quorate_volume::VOLUME_FORMAT,
         address: info.address,
         voter: info.voter,
         started_at: UnixMillis::now(),

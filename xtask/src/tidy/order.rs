@@ -6,7 +6,7 @@ use super::tree::{Source, Tree};
 /// Each service with its modules, from the bottom to the top.
 #[rustfmt::skip]
 const ORDER: &[(&str, &str)] = &[
-    ("aurora", "decide mount controller agent recovery"),
+    ("aurora", "format decide mount controller agent recovery"),
     ("dynamodb", "model messages routing throttle ledger survey backups global controller host recovery api"),
     ("elasticache", "model catalogue events decide simulated controller agent recovery api"),
     ("fis", "refusal world region tags catalogue verdict alarms template experiment targets run api"),

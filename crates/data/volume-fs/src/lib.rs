@@ -20,6 +20,7 @@ mod extents;
 mod filesystem;
 mod follower;
 pub mod fuse;
+mod growth;
 pub mod hold;
 mod inode;
 mod load;

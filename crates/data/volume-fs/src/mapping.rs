@@ -13,9 +13,6 @@ use crate::unit::Unit;
 
 /// How many pages one unit frees at most.
 pub(crate) const FREED_MAX: u64 = 512;
-/// Pages that are kept ready for a growing file, at most.
-const AHEAD_MAX: u64 = 64;
-const AHEAD_SHARE: u64 = 8;
 const EXTENT_BYTES: usize = 28;
 const LEN_MAX: u64 = u32::MAX as u64;
 
@@ -75,7 +72,7 @@ impl State {
         let goal = before.map(|(page, _)| page + 1);
         let grows = block >= extents.end();
         let ahead = if grows {
-            (extents.pages() / AHEAD_SHARE).min(AHEAD_MAX)
+            self.pages_ahead(extents.pages(), block + want)
         } else {
             0
         };

@@ -1,7 +1,7 @@
 //! Reads ahead: with a page that is missing comes the chunk of pages around it, in one call.
 //!
 //! An engine that replays its log asks for pages one by one, in no order, and for most of what lies near them sooner or
-//! later. A call costs as much as ten pages in it. Whoever reads at random in a volume that is larger than its memory gains
+//! later. A call costs as much as a few pages in it. Whoever reads at random in a volume that is larger than its memory gains
 //! nothing: reading ahead is paid with **credit**, which is earned by pages that were read ahead and then asked for, and by
 //! each page that was missing. So what is read ahead in vain is, in the long run, at most one page for each that was missing.
 //!
@@ -14,14 +14,14 @@ use std::sync::{Condvar, Mutex, MutexGuard};
 use bytes::Bytes;
 
 use crate::cache::PageCache;
-use crate::protocol::PageId;
+use crate::protocol::{GroupSizes, PageId};
 
 /// Pages of a chunk: as many as files that grow get in a row.
 const CHUNK_PAGES: u64 = 64;
 /// Credit at most, and at the beginning, in pages.
 const CREDIT_MAX: u64 = 64 * CHUNK_PAGES;
 /// What a page earns that was read ahead and is asked for.
-const USED_EARNS: u64 = 4;
+const USED_EARNS: u64 = 2;
 /// What a page earns that was missing while there was not enough credit.
 const MISSED_EARNS: u64 = 1;
 
@@ -83,7 +83,7 @@ impl ReadAhead {
     pub(crate) fn look(
         &self,
         pages: &[PageId],
-        pages_per_group: u64,
+        sizes: GroupSizes,
         memory: impl Fn(&mut dyn FnMut(&mut PageCache)),
     ) -> Looked<'_> {
         let mut found = vec![None; pages.len()];
@@ -105,7 +105,7 @@ impl ReadAhead {
                 if let Some(last) = missing.last()
                     && (missing.len() as u64) < CHUNK_PAGES
                 {
-                    let chunk = ReadAhead::chunk(pages[*last], pages_per_group);
+                    let chunk = ReadAhead::chunk(pages[*last], sizes);
                     others = chunk.map(PageId).filter(is_other).collect();
                 }
             });
@@ -133,11 +133,11 @@ impl ReadAhead {
         }
     }
 
-    /// The pages of a page's chunk. `pages_per_group` bounds it: a call reads of one group.
-    fn chunk(page: PageId, pages_per_group: u64) -> Range<u64> {
+    /// The pages of a page's chunk. It ends with its group, because a call reads from one group.
+    fn chunk(page: PageId, sizes: GroupSizes) -> Range<u64> {
         let first = page.0 - page.0 % CHUNK_PAGES;
-        let group = page.0 - page.0 % pages_per_group;
-        first.max(group)..(first + CHUNK_PAGES).min(group + pages_per_group)
+        let group = sizes.pages_of(sizes.group_of(page));
+        first.max(group.start)..(first + CHUNK_PAGES).min(group.end)
     }
 
     /// What to do about a missing page whose chunk lacks so many others. Blocks while somebody else reads the chunk, the
@@ -214,9 +214,9 @@ mod tests {
     }
 
     #[test]
-    fn every_chunk_is_read_while_a_quarter_of_it_is_of_use() {
+    fn every_chunk_is_read_while_half_of_it_is_of_use() {
         let ahead = ReadAhead::default();
-        let read = miss(&ahead, 0..10_000, CHUNK_PAGES / 4);
+        let read = miss(&ahead, 0..10_000, CHUNK_PAGES / 2);
         assert_eq!(read, 10_000 * (CHUNK_PAGES - 1));
     }
 
@@ -230,9 +230,15 @@ mod tests {
 
     #[test]
     fn a_chunk_ends_with_its_group() {
-        assert_eq!(ReadAhead::chunk(PageId(70), 1 << 20), 64..128);
-        assert_eq!(ReadAhead::chunk(PageId(99), 100), 64..100);
-        assert_eq!(ReadAhead::chunk(PageId(101), 100), 100..128);
+        assert_eq!(
+            ReadAhead::chunk(PageId(70), GroupSizes::even(1 << 20)),
+            64..128
+        );
+        assert_eq!(ReadAhead::chunk(PageId(99), GroupSizes::even(100)), 64..100);
+        assert_eq!(
+            ReadAhead::chunk(PageId(101), GroupSizes::even(100)),
+            100..128
+        );
     }
 
     #[test]

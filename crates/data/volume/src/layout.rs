@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::NodeId;
 
-use crate::protocol::{GroupIndex, Membership, PageId, VolumeId, group_of};
+use crate::protocol::{GroupIndex, GroupSizes, Membership, VolumeId};
 
-/// The newest format of records that this program reads. Format 2 adds compressed changes.
-pub const RECORD_FORMAT: u32 = 2;
+/// The newest format of volumes that this program reads. Format 2 adds compressed changes and larger groups.
+pub const VOLUME_FORMAT: u32 = 2;
 
 /// A volume's shape and its segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,10 +19,12 @@ pub struct Layout {
     pub volume: VolumeId,
     /// Bytes of a page.
     pub page_bytes: u32,
-    /// Pages of a protection group.
+    /// Pages of each of the first protection groups.
     pub pages_per_group: u64,
-    /// Whether records may be compressed: every node of the region reads format 2.
-    pub compresses: bool,
+    /// The first larger group: see [`GroupSizes`].
+    pub larger_from: Option<GroupIndex>,
+    /// The newest format that every node of the region reads.
+    pub format: u32,
     /// The protection groups that exist, from 0 on without gaps.
     pub groups: BTreeMap<GroupIndex, GroupLayout>,
 }
@@ -46,10 +48,19 @@ pub struct Place {
 }
 
 impl Layout {
-    /// The group of a page.
+    /// Which group holds which pages.
     #[must_use]
-    pub fn group_of(&self, page: PageId) -> GroupIndex {
-        group_of(page, self.pages_per_group)
+    pub fn sizes(&self) -> GroupSizes {
+        GroupSizes {
+            pages: self.pages_per_group,
+            larger_from: self.larger_from,
+        }
+    }
+
+    /// Whether records may be compressed.
+    #[must_use]
+    pub fn compresses(&self) -> bool {
+        self.format >= VOLUME_FORMAT
     }
 
     /// The groups' memberships.

@@ -13,7 +13,7 @@ use quorate_region::transport::Caller;
 use crate::calls::{PagesRead, READ, ReadFrom};
 use crate::layout::{Layout, Place};
 use crate::pages::PagesError;
-use crate::protocol::{GroupIndex, Lsn, PageId, SegmentId};
+use crate::protocol::{GroupIndex, GroupSizes, Lsn, PageId, SegmentId};
 
 /// How long a segment may take before a second one is asked as well.
 const HEDGE_AFTER: Duration = Duration::from_millis(30);
@@ -68,11 +68,8 @@ impl Reading {
         self.layout.read().expect("no holder panics").page_bytes as usize
     }
 
-    pub(crate) fn pages_per_group(&self) -> u64 {
-        self.layout
-            .read()
-            .expect("no holder panics")
-            .pages_per_group
+    pub(crate) fn sizes(&self) -> GroupSizes {
+        self.layout.read().expect("no holder panics").sizes()
     }
 
     /// Pages of one group, whole. `can` says which copies are known to be of no use; `point` is asked anew for each try.

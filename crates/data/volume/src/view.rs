@@ -21,7 +21,7 @@ use crate::calls::{Keeps, ListedPages};
 use crate::finder::Finder;
 use crate::layout::Layout;
 use crate::pages::{PageWrite, Pages, PagesError, Point};
-use crate::protocol::{Complete, GroupIndex, Lsn, PageId, group_of};
+use crate::protocol::{Complete, GroupIndex, Lsn, PageId};
 use crate::reading::{PAGES_MAX, ReadPoint, Reading};
 
 /// Pause before it is tried again to find a point to read at.
@@ -180,10 +180,10 @@ impl View {
         self
     }
 
-    /// Pages of a protection group.
+    /// Pages of each of the first protection groups.
     #[must_use]
     pub fn pages_per_group(&self) -> u64 {
-        self.reading.pages_per_group()
+        self.reading.sizes().pages
     }
 
     /// The protection groups that the view has.
@@ -254,7 +254,7 @@ impl View {
         };
         let cache = || cache.lock().expect("no holder panics");
         let memory = |look: &mut dyn FnMut(&mut PageCache)| look(&mut cache());
-        let looked = ahead.look(pages, self.reading.pages_per_group(), memory);
+        let looked = ahead.look(pages, self.reading.sizes(), memory);
         let mut found = looked.found;
         let mut wanted: Vec<PageId> = looked.missing.iter().map(|i| pages[*i]).collect();
         wanted.extend(&looked.others);
@@ -278,12 +278,9 @@ impl View {
 
     fn read_from_segments(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         let mut groups: BTreeMap<GroupIndex, Vec<usize>> = BTreeMap::new();
-        let per_group = self.reading.pages_per_group();
+        let sizes = self.reading.sizes();
         for (index, page) in pages.iter().enumerate() {
-            groups
-                .entry(group_of(*page, per_group))
-                .or_default()
-                .push(index);
+            groups.entry(sizes.group_of(*page)).or_default().push(index);
         }
         let mut found = vec![Bytes::new(); pages.len()];
         for (group, indices) in groups {

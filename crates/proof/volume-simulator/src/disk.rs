@@ -21,7 +21,8 @@ pub(crate) enum Entry {
     Pages {
         state: SegmentState,
         base: Lsn,
-        pages: Pages,
+        /// None for a copy that keeps only its log.
+        pages: Option<Pages>,
     },
 }
 
@@ -31,6 +32,7 @@ pub(crate) struct Content {
     pub(crate) state: SegmentState,
     pub(crate) base: Lsn,
     pub(crate) pages: Pages,
+    pub(crate) is_log_only: bool,
     pub(crate) records: BTreeMap<Lsn, Record>,
 }
 
@@ -95,7 +97,8 @@ impl Content {
             Entry::Pages { state, base, pages } => {
                 self.state = state.clone();
                 self.base = *base;
-                self.pages = pages.clone();
+                self.is_log_only = pages.is_none();
+                self.pages = pages.clone().unwrap_or_default();
                 self.records = self.records.split_off(&base.next());
             }
         }

@@ -176,6 +176,14 @@ impl World {
         let Some(place) = stage.chance.pick(&members) else {
             return;
         };
+        // A keeper's pages lie on the disk that has its siblings' logs.
+        let shares_disk = |other: &Place| {
+            !stage.rules.without_keepers && stage.places.get(other) == stage.places.get(&place)
+        };
+        let lost: Vec<Place> = members
+            .into_iter()
+            .filter(|other| *other == place || shares_disk(other))
+            .collect();
         let sets = stage.catalog.groups.get(&group).map(|m| m.sets.clone());
         let is_too_many = sets.into_iter().flatten().any(|set| {
             let is_lost = |copy: &&u32| {
@@ -183,19 +191,21 @@ impl World {
                     group,
                     copy: **copy,
                 };
-                other == place || stage.lost.contains(&other)
+                lost.contains(&other) || stage.lost.contains(&other)
             };
             set.iter().filter(is_lost).count() > LOST_MAX
         });
         if is_too_many {
             return;
         }
-        stage.counts.lost += 1;
-        stage.tell(|| format!("{place:?} is lost"));
-        stage.lost.insert(place);
-        stage.damaged.remove(&place);
-        if let Some(node) = stage.places.remove(&place) {
-            self.nodes[node].remove(place);
+        for place in lost {
+            stage.counts.lost += 1;
+            stage.tell(|| format!("{place:?} is lost"));
+            stage.lost.insert(place);
+            stage.damaged.remove(&place);
+            if let Some(node) = stage.places.remove(&place) {
+                self.nodes[node].remove(place);
+            }
         }
     }
 

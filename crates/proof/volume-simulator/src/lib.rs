@@ -1,6 +1,6 @@
 //! The volume's protocol in simulated time, by seed.
 //!
-//! `Segment`, `Opening` and `Writer` run as they are. The nodes with their disks, the network, the catalog, whoever drives
+//! `Segment`, `Opening`, `Writer` and `decide_pages` run as they are. The nodes with their disks, the network, the catalog, whoever drives
 //! a writer, readers and faults are models, and all of them come from the seed.
 //!
 //! ```text
@@ -18,6 +18,7 @@ mod controller;
 mod disk;
 mod faults;
 mod host;
+mod keeper;
 mod ledger;
 mod live;
 mod message;

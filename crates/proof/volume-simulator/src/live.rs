@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{
-    Lsn, PageId, Pull, Record, RecordHeader, Sealed, Segment, SegmentState, Speaker, Stored,
+    Lsn, PageId, PagesDuty, Pull, Record, RecordHeader, Sealed, Segment, SegmentState, Speaker,
+    Stored,
 };
 
 use crate::disk::{Content, Entry};
@@ -22,6 +23,7 @@ pub(crate) struct Live {
     pub(crate) segment: Segment,
     pub(crate) base: Lsn,
     pages: Pages,
+    pub(crate) is_log_only: bool,
     pub(crate) records: BTreeMap<Lsn, Record>,
     pub(crate) read_point: Lsn,
     /// What the store last wrote.
@@ -35,6 +37,7 @@ impl Live {
             segment: Segment::found(content.state.clone(), content.base, headers),
             base: content.base,
             pages: content.pages,
+            is_log_only: content.is_log_only,
             records: content.records,
             read_point: Lsn(0),
             written: content.state,
@@ -86,6 +89,23 @@ impl Live {
         Some(self.rest_on(base, rules))
     }
 
+    /// Drops its pages, and the records that its keeper has in pages.
+    pub(crate) fn rely_on(&mut self, base: Lsn, keeper: &SegmentState, rules: Rules) -> Vec<Entry> {
+        if self.is_log_only && base <= self.base {
+            return Vec::new();
+        }
+        let history = Some(&keeper.history).filter(|_| !rules.relies_without_history);
+        let stored = self.segment.pulled(history, [], keeper.complete);
+        let mut entries = self.store(&stored, &[], rules);
+        entries.extend([self.clear_pages(rules), self.rest_on(base, rules)]);
+        entries
+    }
+
+    fn clear_pages(&mut self, rules: Rules) -> Entry {
+        (self.is_log_only, self.pages) = (true, Pages::new());
+        self.rest_on(self.base, rules)
+    }
+
     fn rest_on(&mut self, base: Lsn, rules: Rules) -> Entry {
         self.segment.rebase(base);
         self.base = base;
@@ -96,7 +116,7 @@ impl Live {
         Entry::Pages {
             state: self.written.clone(),
             base,
-            pages: self.pages.clone(),
+            pages: (!self.is_log_only).then(|| self.pages.clone()),
         }
     }
 
@@ -111,18 +131,24 @@ impl Live {
         told.ok().map(|(sealed, _)| sealed)
     }
 
-    pub(crate) fn followers(&self, pull: Pull, records_max: usize) -> Followers {
+    pub(crate) fn followers(&self, pull: Pull, wants_pages: bool, records_max: usize) -> Followers {
         let above = pull.scl.max(self.base).next();
         let records = self.records.range(above..).take(records_max);
         Followers {
             history: self.segment.history_for(pull),
             records: records.map(|(_, record)| record.clone()).collect(),
             complete: self.segment.complete(),
-            pages: (pull.scl < self.base).then(|| (self.base, self.pages.clone())),
+            pages: (!self.is_log_only && (wants_pages || pull.scl < self.base))
+                .then(|| (self.base, self.pages.clone())),
         }
     }
 
-    pub(crate) fn pulled(&mut self, followers: Followers, rules: Rules) -> Vec<Entry> {
+    pub(crate) fn pulled(
+        &mut self,
+        followers: Followers,
+        duty: PagesDuty,
+        rules: Rules,
+    ) -> Vec<Entry> {
         let headers: Vec<RecordHeader> = followers.records.iter().map(|r| r.header).collect();
         let stored = self.segment.pulled(
             followers.history.as_ref(),
@@ -130,10 +156,17 @@ impl Live {
             followers.complete,
         );
         let mut entries = self.store(&stored, &followers.records, rules);
-        if let Some((base, pages)) = followers.pages
-            && base > self.segment.scl()
-        {
-            self.pages = pages;
+        let is_of_use = |(base, _): &(Lsn, Pages)| match duty {
+            PagesDuty::Coalesce => *base > self.segment.scl(),
+            PagesDuty::Fetch => *base >= self.base && !rules.stays_without_pages,
+            PagesDuty::RelyOn(_) | PagesDuty::Wait => false,
+        };
+        if let Some((base, pages)) = followers.pages.filter(is_of_use) {
+            if !rules.without_keepers {
+                // A crash may cut the filling short here.
+                entries.push(self.clear_pages(rules));
+            }
+            (self.is_log_only, self.pages) = (false, pages);
             entries.push(self.rest_on(base, rules));
         }
         entries
@@ -149,7 +182,7 @@ impl Live {
         if !rules.shows_overruled && self.segment.state().history.is_void(&of_view) {
             return Page::Overruled;
         }
-        if !self.segment.reaches(read.need) {
+        if self.is_log_only || !self.segment.reaches(read.need) {
             return Page::Behind;
         }
         let at = if rules.reads_above_tail {

@@ -88,6 +88,7 @@ pub(crate) enum Body {
         asker: Place,
         boot: u64,
         pull: Pull,
+        wants_pages: bool,
     },
     Pulled {
         to: Place,

@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use quorate_volume::protocol::{Append, Lsn, Speaker, VolumeEpoch};
+use quorate_volume::protocol::{
+    Append, GroupIndex, Lsn, Membership, PagesDuty, Speaker, VolumeEpoch,
+};
 
 use crate::chance::Chance;
 use crate::disk::{Disk, Entry};
@@ -20,6 +22,8 @@ pub(crate) struct Node {
     pub(crate) sync_ms: u64,
     pub(crate) disks: BTreeMap<Place, Disk>,
     pub(crate) copies: BTreeMap<Place, Live>,
+    /// As it last heard of them.
+    pub(crate) memberships: BTreeMap<GroupIndex, Membership>,
     /// The highest promise of each copy that has left the node.
     pub(crate) promised: BTreeMap<Place, VolumeEpoch>,
     /// Handed to the log and not synced.
@@ -43,6 +47,7 @@ impl Node {
             sync_ms,
             disks: BTreeMap::new(),
             copies: BTreeMap::new(),
+            memberships: BTreeMap::new(),
             promised: BTreeMap::new(),
             log: VecDeque::new(),
             handed: 0,
@@ -76,19 +81,28 @@ impl Node {
         out: &mut Out,
     ) -> Option<(Place, usize)> {
         let place = match &body {
+            Body::Read { to, .. }
+            | Body::Pull {
+                to,
+                wants_pages: true,
+                ..
+            } => self.keeper(*to),
             Body::Append { to, .. }
             | Body::Adopt { to, .. }
             | Body::Seal { to, .. }
             | Body::Pull { to, .. }
             | Body::Pulled { to, .. }
-            | Body::Look { to, .. }
-            | Body::Read { to, .. } => *to,
+            | Body::Look { to, .. } => *to,
             _ => return None,
         };
-        let boot = self.boot;
+        let asked = Asked {
+            place,
+            boot: self.boot,
+            duty: self.duty(place),
+        };
         let copy = self.copies.get_mut(&place)?;
         let before = copy.records.len();
-        let (entries, answer) = respond(copy, place, boot, body, pull_records_max, rules);
+        let (entries, answer) = respond(copy, asked, body, pull_records_max, rules);
         let added = entries.iter().filter(|e| matches!(e, Entry::Record(_)));
         let voided = (before + added.count()).saturating_sub(copy.records.len());
         let voided = if entries.iter().any(|e| matches!(e, Entry::Pages { .. })) {
@@ -184,21 +198,20 @@ impl Node {
             .map(|(place, disk)| (*place, Live::start(disk.content())))
             .collect();
     }
+}
 
-    /// Makes pages of records that nobody needs one by one.
-    pub(crate) fn coalesce(&mut self, place: Place, rules: Rules) -> bool {
-        let entry = self.copies.get_mut(&place).and_then(|c| c.coalesce(rules));
-        let is_some = entry.is_some();
-        self.hand(place, entry.into_iter().collect());
-        is_some
-    }
+/// The copy that a message is for.
+#[derive(Clone, Copy)]
+struct Asked {
+    place: Place,
+    boot: u64,
+    duty: PagesDuty,
 }
 
 /// What the copy does with a message: what is to be synced, and the answer.
 fn respond(
     copy: &mut Live,
-    place: Place,
-    boot: u64,
+    Asked { place, boot, duty }: Asked,
     body: Body,
     pull_records_max: usize,
     rules: Rules,
@@ -239,9 +252,13 @@ fn respond(
             (entries, Some(answer))
         }
         Body::Pull {
-            asker, boot, pull, ..
+            asker,
+            boot,
+            pull,
+            wants_pages,
+            ..
         } => {
-            let followers = copy.followers(pull, pull_records_max);
+            let followers = copy.followers(pull, wants_pages, pull_records_max);
             let answer = Body::Pulled {
                 to: asker,
                 boot,
@@ -254,7 +271,7 @@ fn respond(
             boot: of,
             followers,
             ..
-        } if of == boot => (copy.pulled(followers, rules), None),
+        } if of == boot => (copy.pulled(followers, duty, rules), None),
         Body::Look { view, .. } => {
             let told = copy.tell().map(|sealed| Body::Looked {
                 from: place,

@@ -1,7 +1,7 @@
 //! Drives an `Opening`: sends what it wants again and again, gives up after some time and begins anew.
 
 use quorate_volume::protocol::{
-    History, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
+    GroupSizes, History, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
 };
 
 use crate::checks::{acknowledged_is_kept, line_is_kept, log_is_whole};
@@ -26,7 +26,7 @@ impl Opener {
         stage.tell(|| format!("epoch {epoch} begins"));
         Opener {
             epoch,
-            opening: Opening::begin(epoch, stage.pages_per_group, groups),
+            opening: Opening::begin(epoch, GroupSizes::even(stage.pages_per_group), groups),
             gives_up: stage.now + stage.chance.between(200, 1000),
             is_decided: false,
             is_refused: false,

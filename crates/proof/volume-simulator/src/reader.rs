@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_volume::protocol::{
-    GroupIndex, History, Lsn, Membership, PageId, Sealed, Writer, find, group_of,
+    GroupIndex, GroupSizes, History, Lsn, Membership, PageId, Sealed, Writer, find,
 };
 
 use crate::checks::{Breach, page_is_right};
@@ -106,7 +106,7 @@ impl Reader {
         };
         let pages = stage.pages_per_group * view.tails.len() as u64;
         let page = PageId(stage.chance.between(0, pages - 1));
-        let group = group_of(page, stage.pages_per_group);
+        let group = GroupSizes::even(stage.pages_per_group).group_of(page);
         let places = stage.members(group);
         let Some(to) = stage.chance.pick(&places) else {
             return;

@@ -2,6 +2,8 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use quorate_volume::protocol::PagesDuty;
+
 use crate::checks::Breach;
 use crate::rules::Rules;
 use crate::stage::Counts;
@@ -105,9 +107,16 @@ impl World {
                 && self.stage.members(group).iter().all(|place| {
                     let node = self.stage.places.get(place);
                     let copy = node.and_then(|node| self.nodes[*node].copies.get(place));
-                    copy.is_some_and(|copy| {
-                        Some(copy.segment.scl()) == tail && !copy.segment.lacks_records()
-                    })
+                    let has_pages = |node: &usize| {
+                        matches!(
+                            self.nodes[*node].duty(*place),
+                            PagesDuty::Coalesce | PagesDuty::RelyOn(_)
+                        )
+                    };
+                    node.is_some_and(has_pages)
+                        && copy.is_some_and(|copy| {
+                            Some(copy.segment.scl()) == tail && !copy.segment.lacks_records()
+                        })
                 })
         })
     }
@@ -134,13 +143,14 @@ impl World {
             if let Some(copy) = self.nodes[*node].copies.get(place) {
                 let (segment, state) = (&copy.segment, copy.segment.state());
                 why += &format!(
-                    "\n{place:?} on {node}: SCL {} base {} promised {} history {} membership {} lacks {}",
+                    "\n{place:?} on {node}: SCL {} base {} promised {} history {} membership {} lacks {} {:?}",
                     segment.scl(),
                     copy.base,
                     state.promised,
                     state.history.epoch(),
                     state.membership,
-                    segment.lacks_records()
+                    segment.lacks_records(),
+                    self.nodes[*node].duty(*place)
                 );
             }
         }

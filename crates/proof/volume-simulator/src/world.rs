@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
-use quorate_volume::protocol::{GroupIndex, PageId, VolumeEpoch};
+use quorate_volume::protocol::{GroupIndex, PageId, PagesDuty, VolumeEpoch};
 
 use crate::catalog::Catalog;
 use crate::chance::Chance;
@@ -319,13 +319,19 @@ impl World {
         if !self.nodes[node].up {
             return;
         }
+        if !self.stage.rules.without_keepers {
+            self.nodes[node]
+                .memberships
+                .clone_from(&self.stage.catalog.groups);
+        }
         let places: Vec<Place> = self.nodes[node].copies.keys().copied().collect();
         for place in places {
             if self.stage.chance.percent(25) && self.nodes[node].coalesce(place, self.stage.rules) {
                 self.stage.counts.coalesced += 1;
                 self.check_copy(node, place);
             }
-            let lacks = self.nodes[node].copies[&place].segment.lacks_records();
+            let wants_pages = self.nodes[node].duty(place) == PagesDuty::Fetch;
+            let lacks = wants_pages || self.nodes[node].copies[&place].segment.lacks_records();
             let peers = self.stage.members(place.group);
             let asks = match (lacks, self.stage.is_quiet) {
                 (true, true) => 100,
@@ -345,6 +351,7 @@ impl World {
                 asker: place,
                 boot,
                 pull,
+                wants_pages,
             };
             self.stage.send(to, body);
         }
@@ -414,7 +421,9 @@ impl World {
             let node = self.stage.places.get(&place).copied();
             let copy = node.and_then(|node| self.nodes[node].copies.get(&place));
             let Some(copy) = copy.filter(|copy| {
-                copy.segment.state().history.epoch() == epoch && copy.segment.reaches(tail)
+                !copy.is_log_only
+                    && copy.segment.state().history.epoch() == epoch
+                    && copy.segment.reaches(tail)
             }) else {
                 continue;
             };

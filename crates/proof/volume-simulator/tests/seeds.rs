@@ -29,6 +29,9 @@ fn broken() -> Rules {
         looks_once: is("looks_once"),
         shows_overruled: is("shows_overruled"),
         damages_two: is("damages_two"),
+        relies_without_history: is("relies_without_history"),
+        stays_without_pages: is("stays_without_pages"),
+        without_keepers: is("without_keepers"),
     }
 }
 
@@ -189,13 +192,18 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
 fn a_view_of_answers_of_different_moments_is_caught() {
     let rules = Rules {
         looks_once: true,
+        without_keepers: true,
         ..Rules::default()
     };
     for seed in [70_989, 75_589, 92_072] {
         caught(rules, seed..seed + 1, |breach| {
             matches!(breach, Breach::WrongPage(_))
         });
-        assert_eq!(run(seed).breaches, []);
+        let mended = Rules {
+            looks_once: false,
+            ..rules
+        };
+        assert_eq!(run_seed(seed, mended, false).breaches, []);
     }
 }
 
@@ -203,6 +211,7 @@ fn a_view_of_answers_of_different_moments_is_caught() {
 fn run_as_found(seed: u64) -> Ran {
     let rules = Rules {
         looks_once: true,
+        without_keepers: true,
         ..Rules::default()
     };
     run_seed(seed, rules, false)
@@ -242,4 +251,24 @@ fn a_view_of_what_was_cut_off_is_caught() {
     caught(rules, 1..500, |breach| {
         matches!(breach, Breach::WrongPage(_))
     });
+}
+
+#[test]
+fn a_base_without_its_history_is_caught() {
+    let rules = Rules {
+        relies_without_history: true,
+        ..Rules::default()
+    };
+    caught(rules, 1..2_000, |breach| {
+        matches!(breach, Breach::Panicked(_) | Breach::WrongPage(_))
+    });
+}
+
+#[test]
+fn a_node_that_stays_without_pages_is_caught() {
+    let rules = Rules {
+        stays_without_pages: true,
+        ..Rules::default()
+    };
+    caught(rules, 1..500, |breach| matches!(breach, Breach::Stuck(_)));
 }

@@ -1,6 +1,6 @@
 //! The steps of a reader's mount that follows the volume. Only PostgreSQL's readers do.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
@@ -147,6 +147,7 @@ impl Storage {
     fn remount(&self) -> anyhow::Result<()> {
         self.detach()?;
         self.state().follower = None;
+        self.state().overlay = Weak::new();
         self.state().sealed = None;
         self.mount_volume(self.sealed_volume()?, false)
     }

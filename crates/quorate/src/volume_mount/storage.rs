@@ -31,7 +31,7 @@ pub(super) struct Storage {
 #[derive(Default)]
 pub(super) struct State {
     views: Vec<Weak<View>>,
-    overlay: Weak<Overlay>,
+    pub(super) overlay: Weak<Overlay>,
     mounted: Option<Mounted>,
     pub(super) follower: Option<Arc<Follower>>,
     /// The view to move onto, and the last write before it was opened.
@@ -163,10 +163,11 @@ impl Storage {
 
     pub(super) fn tell_status(&self) {
         let overlay = self.state().overlay.upgrade();
-        match (self.volume.get(), overlay) {
-            (Some(volume), _) => tell(&MountNews::Status(volume.status())),
-            (None, Some(overlay)) => tell(&MountNews::Overlay(overlay.bytes_used())),
-            (None, None) => {}
+        tell(&MountNews::Overlay(
+            overlay.map_or(0, |overlay| overlay.bytes_used()),
+        ));
+        if let Some(volume) = self.volume.get() {
+            tell(&MountNews::Status(volume.status()));
         }
     }
 

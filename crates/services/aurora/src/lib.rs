@@ -6,6 +6,7 @@
 pub mod agent;
 mod controller;
 pub mod decide;
+mod format;
 pub mod mount;
 pub mod recovery;
 

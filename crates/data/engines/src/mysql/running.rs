@@ -63,6 +63,13 @@ pub struct RunningMysql {
     applying: Mutex<Option<Applying>>,
 }
 
+/// The condition for the connections of users.
+fn of_clients() -> String {
+    format!(
+        "user NOT IN ('{ADMIN_USER}', 'system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%'"
+    )
+}
+
 impl RunningMysql {
     /// The server's process.
     #[must_use]
@@ -261,10 +268,19 @@ impl RunningMysql {
     /// Ends the connections of clients, as a promotion does at AWS: a session may have been told to log nothing while that was
     /// right.
     async fn end_clients(&self, doing: &str) -> Result<(), EngineError> {
-        let clients = format!(
-            "user NOT IN ('{ADMIN_USER}', 'system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%'"
+        self.end_connections(doing, &of_clients()).await
+    }
+
+    /// Whether a user is connected.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`].
+    pub async fn has_clients(&self) -> Result<bool, EngineError> {
+        let found = format!(
+            "SELECT 1 FROM information_schema.processlist WHERE {} LIMIT 1",
+            of_clients()
         );
-        self.end_connections(doing, &clients).await
+        Ok(!self.ask("look for clients", &found).await?.is_empty())
     }
 
     /// Ends the connections for which a condition holds.

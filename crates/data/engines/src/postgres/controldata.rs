@@ -18,6 +18,8 @@ pub struct ControlData {
     pub checkpoint: WalPosition,
     /// How far recovery must go before the data is consistent; zero when it need not.
     pub min_recovery_end: WalPosition,
+    /// The size of a file of the log.
+    pub segment_bytes: u64,
     /// The settings of the primary that a follower's must not be below, under the names of the configuration file
     /// (PostgreSQL's manual, "Hot Standby", "Administrator's Overview").
     pub floors: BTreeMap<String, u64>,
@@ -77,6 +79,7 @@ impl ControlData {
             timeline: TimelineId(read("timeline", field("Latest checkpoint's TimeLineID")?)?),
             checkpoint: read("checkpoint", field("Latest checkpoint location")?)?,
             min_recovery_end: read("recovery end", field("Minimum recovery ending location")?)?,
+            segment_bytes: read("segment size", field("Bytes per WAL segment")?)?,
             floors: FLOORS
                 .iter()
                 .map(|(control, name, _)| Ok((String::from(*name), read(name, field(control)?)?)))
@@ -107,6 +110,7 @@ max_connections setting:              112
 max_worker_processes setting:         8
 max_prepared_xacts setting:           0
 max_locks_per_xact setting:           64
+Bytes per WAL segment:                4194304
 ";
 
     #[test]
@@ -115,6 +119,7 @@ max_locks_per_xact setting:           64
         assert_eq!(control.timeline, TimelineId(2));
         assert_eq!(control.checkpoint.to_string(), "0/3000060");
         assert_eq!(control.system_identifier, 7_300_000_000_000_000_001);
+        assert_eq!(control.segment_bytes, 4 << 20);
         assert!(control.shut_down());
         assert_eq!(control.floors["max_connections"], 112);
         assert_eq!(control.floors["max_locks_per_transaction"], 64);

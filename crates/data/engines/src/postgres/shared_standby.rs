@@ -22,6 +22,7 @@ use crate::{durable, process::millis};
 /// Runs in the data folder. The pause lasts as long as its file is in the member's folder.
 pub(super) const PAUSE_COMMAND: &str =
     "echo >../promotion.paused || exit 127; while [ -e ../promotion.paused ]; do sleep 0.005; done";
+const CLIENTS: &str = "pg_stat_activity WHERE backend_type = 'client backend' AND usename <> $1";
 const PAUSED: &str = "promotion.paused";
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
@@ -50,18 +51,39 @@ impl RunningPostgres {
         in_time(DOING, within, caught_up).await
     }
 
+    /// Whether a user is connected.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn has_clients(&self) -> Result<bool, EngineError> {
+        let found = format!("SELECT 1 FROM {CLIENTS} LIMIT 1");
+        let rows = ask(
+            &*self.admin().await?,
+            "look for clients",
+            &found,
+            &[&ADMIN_ROLE],
+        )
+        .await?;
+        Ok(!rows.is_empty())
+    }
+
     /// Ends its stream, and its users' sessions, whose queries could hold up replay.
     ///
     /// # Errors
     /// Those of [`RunningPostgres::reload_and_see`].
     pub async fn stop_following(&self, within: Duration) -> Result<(), EngineError> {
         const DOING: &str = "stop following";
-        const END: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename <> $1";
         const RECEIVER: &str = "SELECT 1 FROM pg_stat_activity WHERE backend_type = 'walreceiver'";
         let stopped = async {
             let (mut config, admin) = (self.config().await, self.admin().await?);
             config.upstream = None;
-            ask(&admin, DOING, END, &[&ADMIN_ROLE]).await?;
+            ask(
+                &admin,
+                DOING,
+                &format!("SELECT pg_terminate_backend(pid) FROM {CLIENTS}"),
+                &[&ADMIN_ROLE],
+            )
+            .await?;
             self.reload_and_see(config, within).await?;
             while !ask(&admin, DOING, RECEIVER, &[]).await?.is_empty() {
                 tokio::time::sleep(LOOK_EVERY).await;

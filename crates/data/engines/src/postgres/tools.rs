@@ -51,6 +51,7 @@ pub enum RewindOutcome {
 pub struct PostgresTools {
     host: PostgresHost,
     paths: MemberPaths,
+    segment_bytes: Option<u64>,
 }
 
 struct Ran {
@@ -62,7 +63,18 @@ impl PostgresTools {
     /// The tools for the folder at `paths`, which was made ready by [`MemberPaths::prepare`].
     #[must_use]
     pub fn new(host: PostgresHost, paths: MemberPaths) -> PostgresTools {
-        PostgresTools { host, paths }
+        PostgresTools {
+            host,
+            paths,
+            segment_bytes: None,
+        }
+    }
+
+    /// Gives a new database log files of this size.
+    #[must_use]
+    pub fn with_segment_bytes(mut self, bytes: u64) -> PostgresTools {
+        self.segment_bytes = Some(bytes);
+        self
     }
 
     /// Makes an empty database with checksums, in UTF-8; whole or not at all.
@@ -116,6 +128,10 @@ impl PostgresTools {
             ]
             .map(OsString::from)
             .into();
+            args.extend(
+                self.segment_bytes
+                    .map(|bytes| format!("--wal-segsize={}", bytes >> 20).into()),
+            );
             args.push("--locale=C".into());
             args.push(format!("--lc-collate={locale}").into());
             args.push(format!("--lc-ctype={locale}").into());

@@ -30,6 +30,8 @@ use crate::{load, superblock};
 /// Pages without a counterpart that a handover writes. They wait in memory, and clients wait for them.
 const WRITTEN_PAGES_MAX: usize = 64 << 10;
 const DRAIN_PAUSE_MAX: Duration = Duration::from_millis(20);
+/// Clients come back during this time, so each pause of a drain is the longest one.
+const DRAIN_SLOWLY_FOR: Duration = Duration::from_secs(5);
 
 impl Follower {
     /// Gives the reader the whole log of a volume that nobody else writes any more. Its engine must not receive log.
@@ -116,6 +118,7 @@ impl Follower {
     /// # Errors
     /// When the volume cannot be written.
     pub fn drain(&self) -> Result<(), FsError> {
+        let handed_over = Instant::now();
         loop {
             let begun = Instant::now();
             let state = self.files.shared.lock_to_write()?;
@@ -129,8 +132,12 @@ impl Follower {
             };
             drop(state);
             self.overlay.sync(lsn)?;
-            // Clients are coming back at this moment, and go first.
-            std::thread::sleep(begun.elapsed().min(DRAIN_PAUSE_MAX));
+            let is_slow = handed_over.elapsed() < DRAIN_SLOWLY_FOR;
+            std::thread::sleep(if is_slow {
+                DRAIN_PAUSE_MAX
+            } else {
+                begun.elapsed().min(DRAIN_PAUSE_MAX)
+            });
         }
         self.files.shared.reap_orphans();
         Ok(self.overlay.shrink()?)

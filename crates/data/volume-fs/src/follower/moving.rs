@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use quorate_volume::Pages;
 use quorate_volume::protocol::PageId;
@@ -18,7 +19,12 @@ use crate::own_pages::Stamp;
 use crate::page_map::PageMap;
 
 /// Pages that are read at once.
-pub(super) const BATCH_PAGES: usize = 128;
+pub(super) const BATCH_PAGES: usize = 64;
+/// A comparison rests so many times as long as it works, so that commits and replay go first.
+const REST_FACTOR: u32 = 3;
+const REST_MAX: Duration = Duration::from_millis(10);
+/// With more pages to compare the reader is falling behind, and does not rest.
+const RESTING_PAGES_MAX: usize = 64 << 10;
 
 /// A reader's file system over its overlay. Calls block.
 pub struct Follower {
@@ -151,6 +157,7 @@ impl Follower {
         };
         let version_of = self.sharing.version_of;
         for batch in compared.chunks(BATCH_PAGES) {
+            let begun = Instant::now();
             self.check_moves()?;
             let (ours, theirs): (Vec<_>, Vec<_>) =
                 batch.iter().map(|(a, b)| (PageId(*a), PageId(*b))).unzip();
@@ -167,6 +174,9 @@ impl Follower {
                 if (version.is_some() && version <= version_of(&theirs)) || ours == theirs {
                     caught_up.push(*pair);
                 }
+            }
+            if compared.len() <= RESTING_PAGES_MAX {
+                std::thread::sleep(REST_MAX.min(begun.elapsed() * REST_FACTOR));
             }
         }
         Ok(caught_up)

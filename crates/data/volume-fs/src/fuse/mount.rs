@@ -14,8 +14,9 @@ use nix::mount::{MntFlags, MsFlags, umount2};
 use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
 
+use super::kernel::REQUEST_BYTES_MAX;
 use super::options::MountOptions;
-use super::serve::{REQUEST_BYTES_MAX, Server};
+use super::serve::Server;
 use super::support::{DEVICE, WhyNot, supported};
 use crate::error::FsError;
 use crate::filesystem::FileSystem;

@@ -9,32 +9,23 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use fuser::{
-    BsdFileFlags, Errno, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
-    KernelConfig, LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData,
-    ReplyDirectory, ReplyDirectoryPlus, ReplyEmpty, ReplyEntry, ReplyLseek, ReplyOpen, ReplyStatfs,
-    ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
+    BsdFileFlags, Errno, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, KernelConfig,
+    LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
+    ReplyDirectoryPlus, ReplyEmpty, ReplyEntry, ReplyLseek, ReplyOpen, ReplyStatfs, ReplyWrite,
+    ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 
+use super::kernel::{REQUEST_BYTES_MAX, negotiate};
 use super::options::MountOptions;
-use super::translate::{absent, attr, errno, ino, kind, owner, time};
+use super::translate::{absent, allocation, attr, errno, ino, kind, owner, sought, time};
 use super::waiting::Waiting;
 use crate::error::FsError;
-use crate::filesystem::{AllocateHow, FileSystem, RenameHow, Seek, SetAttributes};
+use crate::filesystem::{FileSystem, RenameHow, SetAttributes};
 use crate::inode::Attributes;
 
-/// How much one request may carry.
-pub(super) const REQUEST_BYTES_MAX: u32 = 1 << 20;
-const BACKGROUND_MAX: u16 = 64;
 const NAME_BYTES_MAX: u32 = 255;
 const DIRECT: FopenFlags = FopenFlags::FOPEN_DIRECT_IO.union(FopenFlags::FOPEN_NOFLUSH);
 const GENERATION: Generation = Generation(0);
-
-/// `fallocate` modes, `lseek` kinds and open flags as Linux numbers them.
-const FALLOC_KEEP_SIZE: i32 = 1;
-const FALLOC_PUNCH_HOLE: i32 = 2;
-const FALLOC_ZERO_RANGE: i32 = 16;
-const SEEK_DATA: i32 = 3;
-const SEEK_HOLE: i32 = 4;
 
 pub(super) struct Server {
     fs: Arc<FileSystem>,
@@ -93,26 +84,7 @@ fn empty(reply: ReplyEmpty, done: Result<(), FsError>) {
 
 impl Filesystem for Server {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
-        for wanted in [
-            InitFlags::FUSE_PARALLEL_DIROPS,
-            InitFlags::FUSE_ASYNC_DIO,
-            InitFlags::FUSE_DO_READDIRPLUS,
-            InitFlags::FUSE_READDIRPLUS_AUTO,
-            InitFlags::FUSE_CACHE_SYMLINKS,
-            // Nobody but this mount changes a file: cached pages stay, whatever its times are.
-            InitFlags::FUSE_EXPLICIT_INVAL_DATA,
-        ] {
-            // An older kernel does without.
-            let _ = config.add_capabilities(wanted);
-        }
-        let refused = |limit| io::Error::other(format!("the kernel's limit is {limit}"));
-        config.set_max_write(REQUEST_BYTES_MAX).map_err(refused)?;
-        if let Err(limit) = config.set_max_readahead(REQUEST_BYTES_MAX) {
-            config.set_max_readahead(limit).map_err(refused)?;
-        }
-        let refused = |limit| io::Error::other(format!("the kernel's limit is {limit}"));
-        config.set_max_background(BACKGROUND_MAX).map_err(refused)?;
-        Ok(())
+        negotiate(config)
     }
 
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
@@ -493,13 +465,8 @@ impl Filesystem for Server {
         reply: ReplyEmpty,
     ) {
         self.moved_on(request);
-        let keep = mode & FALLOC_KEEP_SIZE != 0;
-        let how = match mode & !FALLOC_KEEP_SIZE {
-            0 if keep => AllocateHow::KeepSize,
-            0 => AllocateHow::Grow,
-            FALLOC_PUNCH_HOLE if keep => AllocateHow::PunchHole,
-            FALLOC_ZERO_RANGE => AllocateHow::ZeroRange { grow: !keep },
-            _ => return reply.error(Errno::EOPNOTSUPP),
+        let Some(how) = allocation(mode) else {
+            return reply.error(Errno::EOPNOTSUPP);
         };
         empty(reply, self.fs.allocate(ino(number), offset, length, how));
     }
@@ -514,10 +481,8 @@ impl Filesystem for Server {
         reply: ReplyLseek,
     ) {
         self.moved_on(request);
-        let what = match whence {
-            SEEK_DATA => Seek::Data,
-            SEEK_HOLE => Seek::Hole,
-            _ => return reply.error(Errno::EINVAL),
+        let Some(what) = sought(whence) else {
+            return reply.error(Errno::EINVAL);
         };
         let Ok(offset) = u64::try_from(offset) else {
             return reply.error(Errno::ENXIO);

@@ -3,9 +3,10 @@
 use std::time::SystemTime;
 
 use fuser::{Errno, FileAttr, FileType, INodeNo, Request, TimeOrNow};
+use nix::libc;
 
 use crate::error::FsError;
-use crate::filesystem::Owner;
+use crate::filesystem::{AllocateHow, Owner, Seek};
 use crate::inode::{Attributes, Ino};
 
 pub(super) fn owner(request: &Request) -> Owner {
@@ -96,4 +97,25 @@ pub(super) fn time(given: TimeOrNow) -> SystemTime {
 
 pub(super) fn ino(number: INodeNo) -> Ino {
     Ino(number.0)
+}
+
+/// The meaning of `fallocate`'s mode, if it is supported.
+pub(super) fn allocation(mode: i32) -> Option<AllocateHow> {
+    let keep = mode & libc::FALLOC_FL_KEEP_SIZE != 0;
+    match mode & !libc::FALLOC_FL_KEEP_SIZE {
+        0 if keep => Some(AllocateHow::KeepSize),
+        0 => Some(AllocateHow::Grow),
+        libc::FALLOC_FL_PUNCH_HOLE if keep => Some(AllocateHow::PunchHole),
+        libc::FALLOC_FL_ZERO_RANGE => Some(AllocateHow::ZeroRange { grow: !keep }),
+        _ => None,
+    }
+}
+
+/// The kernel answers other kinds of `lseek` itself.
+pub(super) fn sought(whence: i32) -> Option<Seek> {
+    match whence {
+        libc::SEEK_DATA => Some(Seek::Data),
+        libc::SEEK_HOLE => Some(Seek::Hole),
+        _ => None,
+    }
 }

@@ -56,13 +56,15 @@ impl SegmentHost {
     ) -> Result<Vec<SegmentId>, HostError> {
         let mut made = Vec::new();
         let mut last = None;
+        let mut replaced = self.store.segments();
+        replaced.retain(|segment| self.is_replaced(layout, segment));
         for (index, group) in &layout.groups {
             if !self.take_layout(layout, *index, group) {
                 continue;
             }
             let here = group.places.iter().filter(|(_, p)| p.node == self.own);
             let here: BTreeSet<u32> = here.map(|(copy, _)| *copy).collect();
-            self.remove_replaced(layout, *index)?;
+            self.remove_replaced(layout, *index, &replaced)?;
             for copy in here {
                 let segment = SegmentId {
                     volume: layout.volume.clone(),
@@ -112,7 +114,7 @@ impl SegmentHost {
         if cells.contains_key(segment) {
             return Ok(());
         }
-        if self.store.segments().contains(segment) {
+        if self.store.has(segment) {
             let cell = Cell::found(&self.store.found(segment)?);
             cells.insert(segment.clone(), cell);
         } else {
@@ -126,7 +128,7 @@ impl SegmentHost {
 
     /// Puts an empty segment on disk, unless it is there; up to where the log has to be synced.
     pub(super) fn make(&self, segment: &SegmentId, layout: &Layout) -> Result<Position, HostError> {
-        if self.store.segments().contains(segment) {
+        if self.store.has(segment) {
             return Ok(Position::default());
         }
         let create = Entry::Create {
@@ -136,7 +138,12 @@ impl SegmentHost {
         Ok(self.store.append(vec![create])?)
     }
 
-    fn remove_replaced(&self, layout: &Layout, group: GroupIndex) -> Result<(), HostError> {
+    fn remove_replaced(
+        &self,
+        layout: &Layout,
+        group: GroupIndex,
+        replaced: &[SegmentId],
+    ) -> Result<(), HostError> {
         let is_gone =
             |segment: &SegmentId| segment.group == group && self.is_replaced(layout, segment);
         let mut cells = self.cells.write().expect("no holder panics");
@@ -144,7 +151,11 @@ impl SegmentHost {
             .lock()
             .expect("no holder panics")
             .retain(|segment| !is_gone(segment));
-        for segment in self.store.segments().into_iter().filter(is_gone) {
+        for segment in replaced
+            .iter()
+            .filter(|segment| segment.group == group)
+            .cloned()
+        {
             tracing::info!(%segment, "a segment was replaced and is removed");
             cells.remove(&segment);
             self.store.append(vec![Entry::Drop { segment }])?;

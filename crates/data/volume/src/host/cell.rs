@@ -16,6 +16,8 @@ use crate::store::{Entry, FoundSegment, Position, SegmentStore, StoreError};
 const STATE_VERSION: u8 = 1;
 /// How long a segment coalesces no further after a peer has copied some of its pages.
 const PINNED_FOR: Duration = Duration::from_secs(30);
+const DAMAGED: &str =
+    "records that it had confirmed are lost: it counts again after a writer has refilled it";
 
 /// One segment.
 pub(super) struct Cell {
@@ -176,10 +178,16 @@ impl CellState {
     /// The core, for a recovery that counts it.
     pub(super) fn undamaged(&mut self) -> Result<&mut Segment, SegmentError> {
         if self.damaged {
-            let why = "records that it had confirmed are lost: it counts again after a writer has refilled it";
-            return Err(SegmentError::Disk(String::from(why)));
+            return Err(SegmentError::Disk(String::from(DAMAGED)));
         }
         self.sound()
+    }
+
+    /// Why a recovery would not count it. Having all that its peers told it of is not enough.
+    pub(super) fn why_uncounted(&self) -> Option<String> {
+        self.trouble
+            .clone()
+            .or_else(|| self.damaged.then(|| String::from(DAMAGED)))
     }
 
     /// A writer has just told how far the log is complete: a damaged segment that reaches that far is whole again. True when

@@ -21,7 +21,7 @@ const LOOKS_UNTIL_ALL: u64 = 60;
 const TURNS_APART: u64 = 10;
 /// Pages that are looked over for damage with each look.
 const SCRUBBED_PAGES: usize = 64;
-/// Time for giving space back with each look.
+/// The least time for giving space back with each look.
 const RECLAIM_FOR: Duration = Duration::from_millis(250);
 /// Pages that a segment takes back with each look: some MiB a second.
 const FOLDED_PAGES: usize = 1_024;
@@ -41,6 +41,7 @@ impl SegmentHost {
             loop {
                 tokio::time::sleep(LOOK_EVERY).await;
                 looks += 1;
+                let begun = Instant::now();
                 for cell in self.cells() {
                     let usage = self.store.usage(&cell.id);
                     let waiting = usage.map_or(0, |usage| usage.waiting_bytes);
@@ -51,7 +52,8 @@ impl SegmentHost {
                         self.coalesce(&cell).await;
                     }
                 }
-                self.reclaim().await;
+                // Under a heavy load, dead pages come as fast as records are coalesced.
+                self.reclaim(RECLAIM_FOR.max(begun.elapsed())).await;
                 scrubbed = self.scrub(scrubbed).await;
                 folded = self.fold(folded).await;
             }
@@ -60,17 +62,18 @@ impl SegmentHost {
 
     /// Turns every record into pages that may be, at once.
     pub async fn coalesce_now(&self) {
+        let _hurry = self.store.hurry();
         for cell in self.cells() {
             self.coalesce(&cell).await;
         }
     }
 
     /// Gives back the space of old log, of dropped segments and of versions that are gone.
-    async fn reclaim(&self) {
+    async fn reclaim(&self, time: Duration) {
         let store = self.store.clone();
         let reclaimed = tokio::task::spawn_blocking(move || {
             let begun = Instant::now();
-            while store.reclaim()? && begun.elapsed() < RECLAIM_FOR {}
+            while store.reclaim()? && begun.elapsed() < time {}
             store.truncate_log()
         });
         if let Err(e) = reclaimed.await.expect("reclaiming does not panic") {

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::calls::{COPY, Copied, CopiedPages, CopyFrom, STATUS, SegmentError, SegmentStatus};
+use crate::calls::{
+    COPY, Copied, CopiedPages, CopyFrom, PULL, PullFrom, Pulled, STATUS, SegmentError,
+    SegmentStatus,
+};
 use crate::host::cell::{Cell, disk};
 use crate::host::segment_host::SegmentHost;
 use crate::layout::Place;
-use crate::protocol::{Complete, PageId, PagesDuty, SegmentId, Stored};
+use crate::protocol::{Complete, History, Lsn, PageId, PagesDuty, Pull, SegmentId, Stored};
 
 /// Longest wait for a peer's answer.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -82,7 +85,9 @@ impl SegmentHost {
             }
             let count = copied.pages.len() as u64;
             let (next, base) = (copied.next, copied.base);
-            self.learn(cell, copied.complete).await?;
+            if first {
+                self.learn_from_peer(cell, peer, place, base).await?;
+            }
             let (store, segment) = (self.store.clone(), cell.id.clone());
             let put = tokio::task::spawn_blocking(move || {
                 if first {
@@ -109,19 +114,49 @@ impl SegmentHost {
         }
     }
 
-    /// Stores what the peer knows to be complete: a base must not come back without the VDL that is at or above it.
+    /// Learns what a peer knows whose pages have reached `base`.
+    async fn learn_from_peer(
+        &self,
+        cell: &Arc<Cell>,
+        peer: &SegmentId,
+        place: &Place,
+        base: Lsn,
+    ) -> Result<(), SegmentError> {
+        let pull = Pull {
+            scl: base,
+            ..cell.lock().core.pull()
+        };
+        let question = PullFrom {
+            segment: peer.clone(),
+            pull,
+        };
+        let call = self
+            .caller
+            .call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
+        let answer: Pulled = call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
+        let pulled = answer?;
+        // The pages may have come from its keeper.
+        if pulled.complete.vdl < base {
+            return Err(SegmentError::Behind(pulled.complete.tail));
+        }
+        self.learn(cell, pulled.history.as_ref(), pulled.complete)
+            .await
+    }
+
+    /// Stores another segment's VDL before its base is taken over. The history must come with it, or void records below that
+    /// VDL would pass for complete.
     pub(super) async fn learn(
         &self,
         cell: &Arc<Cell>,
+        history: Option<&History>,
         complete: Complete,
     ) -> Result<(), SegmentError> {
         let handed = {
             let mut state = cell.lock();
             let core = state.sound()?;
-            core.pulled(None, [], complete);
             let stored = Stored {
                 state: true,
-                ..Stored::default()
+                ..core.pulled(history, [], complete)
             };
             cell.hand_over(&mut state, &self.store, &stored, &[])?;
             state.handed
@@ -137,6 +172,7 @@ impl SegmentHost {
     async fn pages_for(&self, from: CopyFrom) -> Copied {
         let cell = self.keeper(&from.segment)?;
         cell.lock().pin();
+        let _hurry = self.store.hurry();
         // Pages are as of the base only between two rounds of coalescing.
         let _rebasing = cell.rebasing.lock().await;
         let (base, complete) = {

@@ -59,7 +59,7 @@ impl SegmentHost {
 
     /// Whether a segment was forked to its end: its state is the last that is put there.
     fn is_forked(&self, segment: &SegmentId) -> Result<bool, HostError> {
-        let is_there = self.store.segments().contains(segment);
+        let is_there = self.store.has(segment);
         Ok(is_there && self.store.found(segment)?.state.is_some())
     }
 
@@ -77,6 +77,7 @@ impl SegmentHost {
         fork: &Fork,
         layout: &Layout,
     ) -> Result<Position, SegmentError> {
+        let _hurry = self.store.hurry();
         let tail = fork.complete.tail;
         self.holds.take(HoldAt {
             volume: fork.source.volume.clone(),
@@ -179,7 +180,7 @@ impl SegmentHost {
             let mut cells = self.cells.write().expect("no holder panics");
             cells.remove(segment);
         }
-        if self.store.segments().contains(segment) {
+        if self.store.has(segment) {
             let segment = segment.clone();
             entries.push(Entry::Drop { segment });
         }

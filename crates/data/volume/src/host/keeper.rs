@@ -76,12 +76,14 @@ impl SegmentHost {
         if !has_pages && keeper.base <= cell.lock().core.base() {
             return Ok(());
         }
-        let complete = self
+        let known = self
             .cell(&cell.id.sibling(keeper.copy))?
             .lock()
             .core
-            .complete();
-        self.learn(cell, complete).await?;
+            .state()
+            .clone();
+        self.learn(cell, Some(&known.history), known.complete)
+            .await?;
         let (store, segment) = (self.store.clone(), cell.id.clone());
         let released = tokio::task::spawn_blocking(move || {
             if has_pages {

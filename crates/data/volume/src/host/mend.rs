@@ -22,6 +22,7 @@ impl SegmentHost {
         let Ok(_one) = cell.mending.try_lock() else {
             return Err(SegmentError::Disk(format!("page {page} is damaged")));
         };
+        let _hurry = self.store.hurry();
         // Peers no longer read at an old version's LSN, even if the page has not changed since.
         let newest = cell.lock().core.coalescible(Lsn(u64::MAX));
         for at in [version, newest] {

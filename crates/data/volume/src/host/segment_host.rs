@@ -176,6 +176,13 @@ impl SegmentHost {
             .collect()
     }
 
+    /// Whether a segment is here, but takes and serves nothing until it is replaced.
+    #[must_use]
+    pub fn is_beyond_repair(&self, segment: &SegmentId) -> bool {
+        self.cell(segment)
+            .is_ok_and(|cell| cell.lock().trouble.is_some())
+    }
+
     /// Removes every segment of a volume that is gone.
     ///
     /// # Errors
@@ -217,7 +224,7 @@ impl SegmentHost {
             page_bytes: usage.as_ref().map_or(0, |usage| usage.page_bytes),
             bytes: bytes.unwrap_or_default(),
             pages_copied: state.filling.or(lacks_pages.then_some(0)),
-            trouble: state.trouble.clone().or(usage.err().map(|e| e.to_string())),
+            trouble: state.why_uncounted().or(usage.err().map(|e| e.to_string())),
         })
     }
 

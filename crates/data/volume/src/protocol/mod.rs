@@ -14,6 +14,7 @@ mod opening;
 mod quorum;
 mod record;
 mod segment;
+mod sizes;
 mod writer;
 
 pub use compressed::Compressed;
@@ -26,4 +27,5 @@ pub use quorum::{COPIES, Membership, READ_QUORUM, WRITE_QUORUM};
 pub use record::{Change, Record, RecordHeader, Span};
 pub(crate) use record::{get_spans, put_spans, without_zeros};
 pub use segment::{Segment, SegmentState, Stored};
-pub use writer::{LSN_ALLOCATION_LIMIT, NoLsn, RecoveredGroup, Writer, group_of};
+pub use sizes::{EVEN_GROUPS, GroupSizes};
+pub use writer::{LSN_ALLOCATION_LIMIT, NoLsn, RecoveredGroup, Writer};

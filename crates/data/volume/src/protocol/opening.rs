@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::history::Cut;
 use super::messages::{Adopt, Sealed, Speaker};
 use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredGroup, Writer};
-use super::{GroupIndex, History, Lsn, Membership, RecordHeader, VolumeEpoch};
+use super::{GroupIndex, GroupSizes, History, Lsn, Membership, RecordHeader, VolumeEpoch};
 
 /// What a segment is to be asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ struct Group {
 #[derive(Debug, Clone)]
 pub struct Opening {
     epoch: VolumeEpoch,
-    pages_per_group: u64,
+    sizes: GroupSizes,
     groups: BTreeMap<GroupIndex, Group>,
     /// The history with the own cut, once it is decided.
     decided: Option<History>,
@@ -56,7 +56,7 @@ impl Opening {
     #[must_use]
     pub fn begin(
         epoch: VolumeEpoch,
-        pages_per_group: u64,
+        sizes: GroupSizes,
         groups: BTreeMap<GroupIndex, Membership>,
     ) -> Opening {
         let groups = groups.into_iter().map(|(index, membership)| {
@@ -70,7 +70,7 @@ impl Opening {
         });
         Opening {
             epoch,
-            pages_per_group,
+            sizes,
             groups: groups.collect(),
             decided: None,
         }
@@ -152,7 +152,7 @@ impl Opening {
         });
         Some(Writer::recovered(
             history.clone(),
-            self.pages_per_group,
+            self.sizes,
             groups.collect(),
         ))
     }
@@ -306,7 +306,7 @@ mod tests {
     }
 
     fn open(epoch: u64, segments: &mut [Segment], copies: &[u32]) -> Opening {
-        let mut opening = Opening::begin(VolumeEpoch(epoch), 100, group());
+        let mut opening = Opening::begin(VolumeEpoch(epoch), GroupSizes::even(100), group());
         talk(&mut opening, segments, copies);
         opening
     }
@@ -351,7 +351,7 @@ mod tests {
         write(&mut first, &mut segments, &all, true);
         let tail = write(&mut first, &mut segments, &[0], true);
         // The second writer does not see copy 0, decides below `tail`, and has one copy alone adopt that.
-        let mut second = Opening::begin(VolumeEpoch(2), 100, group());
+        let mut second = Opening::begin(VolumeEpoch(2), GroupSizes::even(100), group());
         let sealing = second.wanted();
         for (index, copy, wanted) in sealing.into_iter().filter(|(_, copy, _)| *copy > 0) {
             let Wanted::Seal(speaker) = wanted else {

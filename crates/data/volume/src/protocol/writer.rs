@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::messages::{Complete, Speaker};
-use super::{GroupIndex, History, Lsn, Membership, PageId, RecordHeader, VolumeEpoch};
+use super::{GroupIndex, GroupSizes, History, Lsn, Membership, PageId, RecordHeader, VolumeEpoch};
 
 /// How many records may wait to become complete: back-pressure on whoever writes (SIGMOD 2017, section 4.2.1).
 pub const LSN_ALLOCATION_LIMIT: u64 = 1_000_000;
@@ -34,7 +34,7 @@ struct Group {
 pub struct Writer {
     epoch: VolumeEpoch,
     history: History,
-    pages_per_group: u64,
+    sizes: GroupSizes,
     next: Lsn,
     last: Lsn,
     vcl: Lsn,
@@ -75,7 +75,7 @@ impl Writer {
     #[must_use]
     pub fn recovered(
         history: History,
-        pages_per_group: u64,
+        sizes: GroupSizes,
         groups: BTreeMap<GroupIndex, RecoveredGroup>,
     ) -> Writer {
         let cut = history.last().expect("a recovery ends with its own cut");
@@ -92,7 +92,7 @@ impl Writer {
         });
         Writer {
             epoch: cut.epoch,
-            pages_per_group,
+            sizes,
             next: cut.start,
             last: cut.at,
             vcl: cut.at,
@@ -144,7 +144,12 @@ impl Writer {
     /// The group that holds a page.
     #[must_use]
     pub fn group_of(&self, page: PageId) -> GroupIndex {
-        group_of(page, self.pages_per_group)
+        self.sizes.group_of(page)
+    }
+
+    /// Takes the sizes of groups that are about to be added.
+    pub fn set_sizes(&mut self, sizes: GroupSizes) {
+        self.sizes = sizes;
     }
 
     /// Whether the volume has segments for a group.
@@ -358,13 +363,6 @@ impl Writer {
         }
         true
     }
-}
-
-/// The group that holds a page.
-#[must_use]
-pub fn group_of(page: PageId, pages_per_group: u64) -> GroupIndex {
-    let index = page.0 / pages_per_group;
-    GroupIndex(u32::try_from(index).unwrap_or(u32::MAX))
 }
 
 #[cfg(test)]

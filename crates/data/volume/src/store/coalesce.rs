@@ -8,6 +8,7 @@ use crate::protocol::{Change, Compressed, Lsn, PageId, Record, SegmentId, withou
 
 use super::error::StoreError;
 use super::kept::{Keep, Kept};
+use super::pace::Pace;
 use super::page_store::{Batch, Meta, SupersededKey, with_zeros};
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
@@ -15,9 +16,11 @@ use super::segment_store::SegmentStore;
 /// Records that are applied with one batch of the database, at most; and bytes of their frames.
 const CHUNK_RECORDS_MAX: usize = 1_024;
 const CHUNK_BYTES_MAX: usize = 4 << 20;
+/// While commits go first a batch is smaller, because it cannot rest.
+const YIELDING_RECORDS_MAX: usize = 128;
 
 /// Old versions that are removed with one batch, at most.
-const REMOVED_ROWS_MAX: usize = 1_024;
+const REMOVED_ROWS_MAX: usize = 128;
 
 /// A batch for one segment, and how the bytes that are stored change with it.
 pub(super) struct PageBatch<'a> {
@@ -67,12 +70,10 @@ impl SegmentStore {
             index.keep(keep.from.min(target), &keep.points);
             (target, index.kept())
         };
+        let mut pace = self.pace();
         // First: a page that becomes zeros has no row that hides what is left of it.
-        let mut next = Some(SupersededKey::first(segment.layers().own));
-        while let Some(from) = next {
-            next = self.remove_superseded(segment, &kept, from)?;
-        }
-        while self.coalesce_chunk(segment, target, &kept)? {}
+        self.sweep(segment, &kept, &mut pace)?;
+        while self.coalesce_chunk(segment, target, &kept, &mut pace)? {}
         Ok(segment.index().coalesced_to)
     }
 
@@ -82,8 +83,14 @@ impl SegmentStore {
         segment: &Arc<Segment>,
         target: Lsn,
         kept: &Kept,
+        pace: &mut Pace<'_>,
     ) -> Result<bool, StoreError> {
-        let slots = chunk_of(segment, target);
+        let records_max = if pace.yields() {
+            YIELDING_RECORDS_MAX
+        } else {
+            CHUNK_RECORDS_MAX
+        };
+        let slots = chunk_of(segment, target, records_max);
         let Some(last) = slots.last().map(|slot| slot.header.lsn) else {
             return Ok(false);
         };
@@ -99,6 +106,7 @@ impl SegmentStore {
         let mut pages = self.page_batch(segment);
         for (page, records) in by_page {
             self.coalesce_page(&mut pages, page, &records, kept)?;
+            pace.rest();
         }
         self.commit(pages, last, kept.oldest)?;
         segment.index().set_coalesced(last);
@@ -179,6 +187,27 @@ impl SegmentStore {
         Ok(Some((lsn, len)))
     }
 
+    /// Removes the versions that nobody can read any more. A view may keep many for days, and these are passed over.
+    fn sweep(
+        &self,
+        segment: &Arc<Segment>,
+        kept: &Kept,
+        pace: &mut Pace<'_>,
+    ) -> Result<(), StoreError> {
+        let by = kept.unchanged_below(&segment.index().swept);
+        let mut next = Some(SupersededKey::first(segment.layers().own, by));
+        while let Some(from) = next {
+            next = self.remove_superseded(segment, kept, from)?;
+            pace.rest();
+        }
+        let mut index = segment.index();
+        index.swept = Kept {
+            oldest: kept.oldest.min(index.coalesced_to),
+            points: kept.points.clone(),
+        };
+        Ok(())
+    }
+
     /// Removes some versions that nobody can read; where to go on, if anywhere.
     fn remove_superseded(
         &self,
@@ -256,7 +285,7 @@ fn result_of(
 }
 
 /// The next records to be applied.
-fn chunk_of(segment: &Segment, target: Lsn) -> Vec<Slot> {
+fn chunk_of(segment: &Segment, target: Lsn, records_max: usize) -> Vec<Slot> {
     let index = segment.index();
     let mut bytes = 0;
     let coalesced_to = index.coalesced_to;
@@ -265,5 +294,5 @@ fn chunk_of(segment: &Segment, target: Lsn) -> Vec<Slot> {
         bytes += slot.len as usize;
         fits && slot.header.lsn <= target
     });
-    next.take(CHUNK_RECORDS_MAX).cloned().collect()
+    next.take(records_max).cloned().collect()
 }

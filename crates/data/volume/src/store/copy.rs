@@ -326,7 +326,10 @@ impl SegmentStore {
     /// When the store has stopped.
     pub fn reclaim(&self) -> Result<bool, StoreError> {
         self.log().progress.check()?;
-        self.log().progress.sound(self.inner.pages.reclaim())
+        let mut pace = self.pace();
+        self.log()
+            .progress
+            .sound(self.inner.pages.reclaim(&mut || pace.rest()))
     }
 
     /// Gives back the room of segments that were dropped.

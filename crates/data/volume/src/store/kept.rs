@@ -32,6 +32,19 @@ impl Kept {
         by > self.oldest || self.points.get(from).is_some_and(|point| *point < by)
     }
 
+    /// Versions that were superseded below this LSN are as needed as they were `before`. Without points that is not relied on:
+    /// a page that becomes zeros then gets no row, so no older version may be left.
+    pub(super) fn unchanged_below(&self, before: &Kept) -> Lsn {
+        if self.points.is_empty() {
+            return Lsn(0);
+        }
+        let ended = before
+            .points
+            .iter()
+            .filter(|point| !self.points.contains(point));
+        ended.copied().fold(before.oldest, Lsn::min)
+    }
+
     /// The lowest LSN that is read.
     pub(super) fn lowest(&self) -> Lsn {
         self.points.first().copied().unwrap_or(self.oldest)
@@ -74,6 +87,14 @@ mod tests {
         assert!(!needs(8, 10) && !needs(11, 30) && !needs(31, 50));
         assert!(needs(31, 51), "50 sees it");
         assert!(kept.is_read(Lsn(10)) && !kept.is_read(Lsn(11)) && kept.is_read(Lsn(51)));
+    }
+
+    #[test]
+    fn the_versions_of_a_lasting_view_are_not_looked_at_again() {
+        let before = kept(50, &[10, 30]);
+        assert_eq!(kept(70, &[10, 30, 60]).unchanged_below(&before), Lsn(50));
+        assert_eq!(kept(70, &[10, 60]).unchanged_below(&before), Lsn(30));
+        assert_eq!(kept(70, &[]).unchanged_below(&before), Lsn(0));
     }
 
     #[test]

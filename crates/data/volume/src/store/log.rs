@@ -6,6 +6,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
@@ -19,6 +20,8 @@ use super::progress::Progress;
 /// A file is made longer by so many zeros at once: a sync of bytes that a file has already needs no change of the file
 /// system's own records.
 const ZEROS_BYTES: usize = 1 << 20;
+/// They are written in pieces. The kernel caches a large write in one large folio, and would walk all of it for each commit.
+static ZEROS: [u8; 32 << 10] = [0; _];
 /// Batches from this size on make the file longer by themselves: the zeros would double what goes to the disk, and such a
 /// change costs little beside the batch.
 const LARGE_BATCH_BYTES: usize = ZEROS_BYTES / 8;
@@ -70,6 +73,8 @@ pub(super) struct Log {
     pub(super) files: LogFiles,
     pub(super) cache: RecordCache,
     pub(super) options: Options,
+    /// How many callers wait for background work.
+    pub(super) hurried: AtomicUsize,
 }
 
 /// The log's writer. It is stopped and waited for when this is dropped: what waits is written before.
@@ -100,13 +105,13 @@ impl RunningLog {
             files,
             cache: RecordCache::new(options.record_cache_bytes_max),
             options,
+            hurried: AtomicUsize::new(0),
         });
         let mut writer = Writer {
             log: Arc::clone(&log),
             zeroed_to: offset(tail.start, tail.end),
             file: tail.file,
             start: tail.start,
-            zeros: Vec::new(),
         };
         let thread = std::thread::Builder::new()
             .name(String::from("segment-log"))
@@ -147,7 +152,6 @@ struct Writer {
     start: u64,
     /// The file's length: what was written, then zeros.
     zeroed_to: u64,
-    zeros: Vec<u8>,
 }
 
 impl Writer {
@@ -204,9 +208,11 @@ impl Writer {
             self.zeroed_to = end;
         } else if end > self.zeroed_to {
             let max = usize::try_from(log.options.log_file_bytes).unwrap_or(ZEROS_BYTES);
-            self.zeros.resize(ZEROS_BYTES.min(max), 0);
-            self.file.write_all_at(&self.zeros, end)?;
-            self.zeroed_to = end + self.zeros.len() as u64;
+            self.zeroed_to = end + ZEROS_BYTES.min(max) as u64;
+            for at in (end..self.zeroed_to).step_by(ZEROS.len()) {
+                let left = (self.zeroed_to - at).min(ZEROS.len() as u64);
+                self.file.write_all_at(&ZEROS[..left as usize], at)?;
+            }
         }
         log.options.faults.before_sync()?;
         self.file.sync_data()

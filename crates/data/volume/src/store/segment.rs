@@ -129,6 +129,8 @@ pub(super) struct Index {
     pub(super) coalescing_to: Lsn,
     /// What can be read.
     kept: Kept,
+    /// The points at the last removal of old versions, and up to where it looked.
+    pub(super) swept: Kept,
     /// The last record at or below each point that is kept. A view holds its volume's LSN, and reads a group as of that record.
     tails: BTreeMap<Lsn, Lsn>,
     pub(super) gone_to: Lsn,

@@ -71,6 +71,15 @@ impl SegmentStore {
         all.iter().map(|segment| segment.id.clone()).collect()
     }
 
+    /// Whether the segment is here.
+    #[must_use]
+    pub fn has(&self, segment: &SegmentId) -> bool {
+        let registry = self.inner.registry.read();
+        registry
+            .unwrap_or_else(PoisonError::into_inner)
+            .contains_key(segment)
+    }
+
     /// A segment as [`SegmentStore::open`] tells of it.
     ///
     /// # Errors

@@ -67,7 +67,7 @@ impl Volume {
         mut tell: impl FnMut(String),
     ) -> Result<Volume, OpenError> {
         let memberships = layout.memberships();
-        let mut opening = Opening::begin(options.epoch, layout.pages_per_group, memberships);
+        let mut opening = Opening::begin(options.epoch, layout.sizes(), memberships);
         let mut under_way: BTreeSet<(GroupIndex, u32, bool)> = BTreeSet::new();
         let mut asked: JoinSet<Asked> = JoinSet::new();
         let writer = loop {
@@ -89,15 +89,21 @@ impl Volume {
                 tokio::time::sleep(ASK_AGAIN).await;
                 continue;
             };
-            let (group, copy, adopts, answer) = answer.expect("a call neither panics nor is ended");
-            under_way.remove(&(group, copy, adopts));
-            match answer {
-                Answer::Sealed(sealed) => opening.sealed(group, copy, sealed),
-                Answer::Adopted(scl) => opening.adopted(group, copy, scl),
-                Answer::Refused(Refusal::Epoch(epoch)) => return Err(OpenError::Fenced(epoch)),
-                Answer::Refused(Refusal::Membership(_)) => return Err(OpenError::Changed),
-                Answer::Refused(e) => tracing::debug!(%group, copy, error = %e, "not opened yet"),
-                Answer::None(e) => tracing::debug!(%group, copy, error = e, "not opened yet"),
+            // Each round looks at all segments, so it takes all answers that are there.
+            for answer in std::iter::successors(Some(answer), |_| asked.try_join_next()) {
+                let (group, copy, adopts, answer) =
+                    answer.expect("a call neither panics nor is ended");
+                under_way.remove(&(group, copy, adopts));
+                match answer {
+                    Answer::Sealed(sealed) => opening.sealed(group, copy, sealed),
+                    Answer::Adopted(scl) => opening.adopted(group, copy, scl),
+                    Answer::Refused(Refusal::Epoch(epoch)) => return Err(OpenError::Fenced(epoch)),
+                    Answer::Refused(Refusal::Membership(_)) => return Err(OpenError::Changed),
+                    Answer::Refused(e) => {
+                        tracing::debug!(%group, copy, error = %e, "not opened yet")
+                    }
+                    Answer::None(e) => tracing::debug!(%group, copy, error = e, "not opened yet"),
+                }
             }
         };
         let pages = options.cache_bytes / layout.page_bytes as usize;

@@ -80,7 +80,7 @@ impl Outgoing {
             senders: BTreeMap::new(),
             cache: PageCache::new(cached_pages_max),
             ended: None,
-            compresses: layout.compresses,
+            compresses: layout.compresses(),
             payload_bytes: 0,
             unflushed_bytes: 0,
             deferred: BTreeMap::new(),

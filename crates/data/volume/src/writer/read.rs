@@ -6,22 +6,22 @@ use bytes::Bytes;
 
 use crate::cache::PageCache;
 use crate::pages::PagesError;
-use crate::protocol::{GroupIndex, PageId, group_of};
+use crate::protocol::{GroupIndex, PageId};
 use crate::reading::{PAGES_MAX, ReadPoint};
 use crate::writer::volume::Volume;
 
 impl Volume {
     /// Pages as the last writes left them.
     pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
-        let per_group = self.shared.reading.pages_per_group();
+        let sizes = self.shared.reading.sizes();
         let memory = |look: &mut dyn FnMut(&mut PageCache)| look(&mut self.shared.lock().cache);
-        let looked = self.shared.ahead.look(pages, per_group, memory);
+        let looked = self.shared.ahead.look(pages, sizes, memory);
         let mut found = looked.found;
         let of_others = looked.others.first();
-        let of_others = of_others.map(|page| group_of(*page, per_group));
+        let of_others = of_others.map(|page| sizes.group_of(*page));
         let mut groups: BTreeMap<GroupIndex, Vec<usize>> = BTreeMap::new();
         for index in looked.missing {
-            let group = group_of(pages[index], per_group);
+            let group = sizes.group_of(pages[index]);
             groups.entry(group).or_default().push(index);
         }
         for (group, indices) in groups {

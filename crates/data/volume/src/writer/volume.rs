@@ -23,7 +23,7 @@ use quorate_region::transport::Caller;
 use crate::ahead::ReadAhead;
 use crate::layout::Layout;
 use crate::pages::{Content, PageWrite, Pages, PagesError, Point};
-use crate::protocol::{Lsn, Membership, PageId, Writer};
+use crate::protocol::{GroupIndex, Lsn, Membership, PageId, Writer};
 use crate::reading::Reading;
 use crate::writer::outgoing::Outgoing;
 use crate::writer::send;
@@ -124,7 +124,8 @@ impl Volume {
     pub fn set_layout(&self, layout: Layout) {
         {
             let mut inner = self.shared.lock();
-            inner.compresses = layout.compresses;
+            inner.compresses = layout.compresses();
+            inner.core.set_sizes(layout.sizes());
             for (index, group) in &layout.groups {
                 if inner.core.has_group(*index) {
                     inner
@@ -195,13 +196,13 @@ impl Volume {
 
     /// Asks for another group when the last one fills up.
     fn look_ahead(&self, page: PageId) {
-        let layout_pages = {
-            let wanted = u64::from(*self.shared.wanted_groups.borrow());
-            let per_group = self.shared.reading.pages_per_group();
-            (wanted.saturating_sub(1) * per_group) + per_group * GROW_AT_PERCENT / 100
-        };
-        if page.0 >= layout_pages {
-            let wanted = *self.shared.wanted_groups.borrow();
+        let wanted = *self.shared.wanted_groups.borrow();
+        let last = self
+            .shared
+            .reading
+            .sizes()
+            .pages_of(GroupIndex(wanted.saturating_sub(1)));
+        if page.0 >= last.start + (last.end - last.start) * GROW_AT_PERCENT / 100 {
             self.want_groups(wanted.saturating_add(1));
         }
     }

@@ -137,7 +137,7 @@ async fn a_view_has_all_that_was_acknowledged_before() {
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
     let mut region = Region::start().await;
-    region.grow().await;
+    region.grow_to(2).await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let beyond = region.layout.pages_per_group + 3;
     let writer = volume.clone();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_volume::protocol::{GroupIndex, PageId, VolumeEpoch};
+use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, PageId, VolumeEpoch};
 use quorate_volume::{OpenError, Pages, PagesError, Point};
 
 use crate::support::{Region, blocking, bytes, put, starts_with};
@@ -207,7 +207,7 @@ async fn the_volume_grows_by_a_group_when_it_is_written_further() {
     let mut wanted = volume.wanted_groups();
     let growing = async {
         wanted.wait_for(|wanted| *wanted >= 2).await.unwrap();
-        region.grow().await;
+        region.grow_to(2).await;
         volume.set_layout(region.layout.clone());
     };
     tokio::join!(writing, growing);
@@ -221,6 +221,8 @@ async fn the_volume_grows_by_a_group_when_it_is_written_further() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     let mut region = Region::start().await;
+    // Zone c then syncs each write by itself. Damage in its last batch would pass for a torn end.
+    region.kill('b');
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
         for page in 0..40 {
@@ -234,7 +236,15 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     drop(volume);
     region.kill('c');
     region.damage('c', "log", b"page 0020");
+    region.revive('b').await;
     region.revive('c').await;
+    // Only a writer can tell it that it has everything again.
+    assert!(
+        region
+            .statuses('c')
+            .iter()
+            .any(|status| status.trouble.is_some())
+    );
     let next = region.open(2).await.unwrap();
     let next = blocking(move || {
         put(&next, 50, b"after the damage");
@@ -266,9 +276,12 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
 async fn a_volume_is_written_at_the_far_end_of_128_tib() {
     const PAGES: u64 = (128 << 40) / 8_192;
     let mut region = Region::start().await;
-    region.layout.pages_per_group = PAGES / 2;
-    region.grow().await;
+    region.layout.pages_per_group = (10 << 30) / 8_192;
+    region.grow_to(EVEN_GROUPS).await;
     let volume = region.open(1).await.unwrap();
+    region.layout.larger_from = Some(GroupIndex(EVEN_GROUPS));
+    region.grow_to(397).await;
+    volume.set_layout(region.layout.clone());
     blocking(move || {
         assert_eq!(volume.pages_max(), PAGES);
         put(&volume, 0, b"near");
@@ -277,8 +290,16 @@ async fn a_volume_is_written_at_the_far_end_of_128_tib() {
         assert_eq!(beyond, Err(PagesError::BeyondEnd(PageId(PAGES))));
     })
     .await;
+    let begun = std::time::Instant::now();
     let next = region.open(2).await.unwrap();
+    let opened = begun.elapsed();
+    let view = region.view_of(&region.layout, 1).await.unwrap();
+    eprintln!(
+        "opened after {opened:?}, and a view after {:?}",
+        begun.elapsed()
+    );
     blocking(move || {
+        assert!(starts_with(&view, PAGES - 1, b"far"));
         assert!(starts_with(&next, 0, b"near"));
         assert!(starts_with(&next, PAGES - 1, b"far"));
         assert!(starts_with(&next, PAGES / 2, &[0; 8]));

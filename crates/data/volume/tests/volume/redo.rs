@@ -62,7 +62,7 @@ async fn read(redo: &RedoSource, after: Lsn, to: Lsn) -> Vec<RedoEntry> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     let mut region = Region::start().await;
-    region.grow().await;
+    region.grow_to(2).await;
     let beyond = region.layout.pages_per_group;
     let first = region.open(1).await.unwrap();
     let first = blocking(move || {

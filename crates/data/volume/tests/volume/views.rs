@@ -157,7 +157,7 @@ async fn pages_read_ahead_are_never_older_than_what_was_written() {
 async fn a_view_of_several_groups_outlasts_coalescing() {
     const PAGES: [u64; 2] = [0, PAGES_PER_GROUP];
     let mut region = Region::start().await;
-    region.grow().await;
+    region.grow_to(2).await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let write = async |text: &'static [u8]| {
         let writer = volume.clone();

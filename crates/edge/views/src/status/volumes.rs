@@ -28,7 +28,7 @@ pub struct ClusterVolume {
     pub writer: Option<String>,
     /// The detail of the cluster's status, if it has one.
     pub detail: Option<String>,
-    /// Bytes that fit into one protection group.
+    /// Bytes that fit into each of the first protection groups.
     pub(crate) group_bytes: u64,
     /// None while nobody has it open for writing.
     pub log: Option<LogStatus>,

@@ -6,7 +6,9 @@ use quorate_base::NodeId;
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_rds::clusters::model::{Group, Volume};
 use quorate_volume::protocol::{GroupIndex, Membership, VolumeId};
-use quorate_volume::{GroupLayout, Layout, Place, RECORD_FORMAT};
+use quorate_volume::{GroupLayout, Layout, Place};
+
+use crate::format::common_format;
 
 /// The layout of a cluster's volume; none while it is not placed, or a node's address is unknown.
 pub(super) fn layout_of(view: &View, volume: &VolumeId) -> Result<Option<Layout>, CatalogError> {
@@ -38,12 +40,9 @@ pub(super) fn layout_of(view: &View, volume: &VolumeId) -> Result<Option<Layout>
     let groups = (0..)
         .map(GroupIndex)
         .zip(record.record.groups.iter().map(group));
-    // Any node may get a segment, archive the log, or restore from it.
-    let nodes = view.list::<NodeRecord>()?;
     let layout = Layout {
-        compresses: nodes
-            .iter()
-            .all(|node| node.record.volume_format >= RECORD_FORMAT),
+        format: common_format(view)?,
+        larger_from: record.record.larger_from,
         volume: volume.clone(),
         page_bytes: record.record.page_bytes,
         pages_per_group: record.record.pages_per_group,

@@ -9,6 +9,7 @@ use quorate_volume::protocol::VolumeEpoch;
 use crate::agent::engine::{Part, Stop};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::agent::writer::keep_up;
 use crate::mount::MountStep;
 
 impl Member {
@@ -67,11 +68,18 @@ impl Member {
         engine.part = Part::Writes;
         // The next round then gives it a writer's configuration.
         engine.members.clear();
+        let server = engine.server.clone();
         if let Err(error) = reader.finish_promotion().await {
             self.give_up(look).await;
             return Err(error.into());
         }
-        self.begin_to_serve(look).await
+        if look.cluster().upgrades.unfinished || look.cluster().credentials_applied.is_none() {
+            return self.begin_to_serve(look).await;
+        }
+        // The former writer served with these accounts and functions, so clients need not wait for them.
+        self.open_endpoints(look, &server).await?;
+        keep_up(look, &server).await;
+        Ok(())
     }
 
     pub(super) async fn remount(&mut self, look: &Look) {

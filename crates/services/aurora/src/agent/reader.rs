@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use quorate_control::Progress;
-use quorate_rds::agent::StepError;
+use quorate_rds::agent::{StepError, disk_of};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
 
@@ -81,7 +81,10 @@ impl Member {
         if following.paused && self.leaves_as_outgrown(look, &server).await? {
             return Ok(Progress::Done);
         }
-        if self.is_overlay_full() && self.leave_for_a_newer_view(look).await? {
+        if self.is_overlay_full()
+            && !self.stays_for_clients(&server).await?
+            && self.leave_for_a_newer_view(look).await?
+        {
             return Ok(Progress::Done);
         }
         if !following.streams {
@@ -142,6 +145,13 @@ impl Member {
 
     fn is_overlay_full(&self) -> bool {
         self.overlay_bytes() > self.host.config.overlay_bytes_max && !self.has_moved_lately()
+    }
+
+    /// Sessions go first while the disk has room. Own pages never outgrow the reader's files.
+    async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
+        let has_room = disk_of(self.paths.root())
+            .is_some_and(|disk| disk.has_room_to_lead() && disk.free_bytes > self.overlay_bytes());
+        Ok(has_room && server.cluster.has_clients().await?)
     }
 
     /// A reader whose own pages take much room begins again over a newer view, which has them. One after the other does, for

@@ -227,6 +227,9 @@ fn report(host: &AuroraHost, volumes: &BTreeSet<VolumeId>, before: &BTreeSet<Vol
     for volume in volumes {
         let segments = host.segments.segments(volume);
         let of_segment = |id: &SegmentId| {
+            if host.segments.is_beyond_repair(id) {
+                return Some(lost_report(id));
+            }
             let status = host.segments.status(id)?;
             Some(segment_report(id, &status, host.segments.has_pages(id)))
         };

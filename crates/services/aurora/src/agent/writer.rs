@@ -17,6 +17,17 @@ use crate::agent::engine::{Part, Server};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 
+/// Updates what an earlier version created in the engine. It serves without that, as it did before.
+pub(super) async fn keep_up(look: &Look, server: &Server) {
+    if let Err(error) = server
+        .cluster
+        .keep_up(&look.cluster().settings.master_username)
+        .await
+    {
+        tracing::warn!(%error, "objects that an earlier version created in the engine could not be updated");
+    }
+}
+
 impl Member {
     pub(super) async fn start_writer(&mut self, look: &Look) -> Result<(), StepError> {
         self.settle_upgrade(look).await?;
@@ -33,10 +44,8 @@ impl Member {
         let Some(server) = self.server() else {
             return Ok(());
         };
-        let settings = &look.cluster().settings;
         let is_first = look.cluster().credentials_applied.is_none();
-        let engine = self.engine.as_ref();
-        let takes_writes = engine.is_some_and(|engine| engine.part == Part::Writes);
+        let takes_writes = self.takes_writes();
         if takes_writes && look.cluster().replicates.is_some() {
             server.cluster.stand_alone().await?;
         }
@@ -46,11 +55,19 @@ impl Member {
             if look.cluster().upgrades.unfinished {
                 server.cluster.renew_roles(self, look).await?;
             }
-            if let Err(error) = server.cluster.keep_up(&settings.master_username).await {
-                // It serves all the same, as it did before.
-                tracing::warn!(%error, "objects that an earlier version created in the engine could not be updated");
-            }
+            keep_up(look, &server).await;
         }
+        self.open_endpoints(look, &server).await
+    }
+
+    pub(super) async fn open_endpoints(
+        &mut self,
+        look: &Look,
+        server: &Server,
+    ) -> Result<(), StepError> {
+        let settings = &look.cluster().settings;
+        let is_first = look.cluster().credentials_applied.is_none();
+        let takes_writes = self.takes_writes();
         self.bootstrapped = true;
         let address = server.sql.address().await;
         let fingerprint = settings.master_verifier.fingerprint();
@@ -68,6 +85,12 @@ impl Member {
             Some(record)
         })
         .await
+    }
+
+    fn takes_writes(&self) -> bool {
+        self.engine
+            .as_ref()
+            .is_some_and(|engine| engine.part == Part::Writes)
     }
 
     /// One round of looking after it.

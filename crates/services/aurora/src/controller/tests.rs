@@ -4,6 +4,7 @@ mod backups;
 mod failover;
 mod lifecycle;
 mod region;
+mod simulated;
 mod transfers;
 mod upgrades;
 mod volume;

@@ -1,13 +1,14 @@
 //! A cluster's volume: its first placement, its growth, the replacement of lost segments.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::NodeId;
 use quorate_control::{Plan, Stored, Txn};
 use quorate_rds::catalogue::{Program, version_notice};
-use quorate_rds::clusters::model::{Cluster, Group, SegmentPlace, Volume};
+use quorate_rds::clusters::model::{Cluster, Group, SegmentPlace, Volume, VolumeReport};
 use quorate_rds::model::{Desired, EventCategory};
-use quorate_volume::protocol::{GroupIndex, MembershipEpoch, VolumeEpoch};
+use quorate_volume::VOLUME_FORMAT;
+use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, MembershipEpoch, VolumeEpoch};
 
 use crate::controller::World;
 use crate::controller::cluster::{Told, tell};
@@ -28,6 +29,7 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
     let volume = Volume {
         page_bytes,
         pages_per_group: of_source.map_or(own_pages, |restore| restore.pages_per_group),
+        larger_from: None,
         groups: vec![new_group(world)?],
         wanted_groups: 1,
         origin: None,
@@ -60,10 +62,14 @@ pub(crate) fn plan_volume(world: &World, stored: &Stored<Volume>) -> Option<Plan
 
 fn plan_growth(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     let volume = &stored.record;
-    if u32::try_from(volume.groups.len()).ok()? >= volume.wanted_groups {
+    let index = u32::try_from(volume.groups.len()).ok()?;
+    if index >= volume.wanted_groups {
         return None;
     }
     let mut record = volume.clone();
+    if index >= EVEN_GROUPS && world.volume_format >= VOLUME_FORMAT {
+        record.larger_from.get_or_insert(GroupIndex(index));
+    }
     record.groups.push(new_group(world)?);
     let what = format!("grows to {} protection groups", record.groups.len());
     Some(change(stored, &record, &what))
@@ -72,11 +78,18 @@ fn plan_growth(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
 fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     let nodes = nodes(world);
     let silent_ms = |node: &NodeId| world.roster.unfit_ms(node);
+    let report_of = |node: &SegmentNode| {
+        Some((
+            node.node.clone(),
+            world.volume_report(&node.node, &stored.id)?,
+        ))
+    };
+    let reports: BTreeMap<NodeId, VolumeReport> = nodes.iter().filter_map(report_of).collect();
+    let filled = filled(world, stored, &reports);
     for (index, group) in (0..).zip(&stored.record.groups) {
         let group_index = GroupIndex(index);
         let health = |place: &SegmentPlace| {
-            let report = world.volume_report(&place.node, &stored.id)?;
-            let segment = report.segment(group_index, place.copy)?;
+            let segment = reports.get(&place.node)?.segment(group_index, place.copy)?;
             Some((segment.membership, segment.health))
         };
         let decision = decide_repair(
@@ -85,7 +98,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
                 nodes: &nodes,
                 silent_ms: &silent_ms,
                 health: &health,
-                filled: is_filled(world, stored, group_index, group.epoch),
+                filled: filled.contains(&(group_index, group.epoch)),
                 replace_after_ms: world.aurora.replace_after_ms,
             },
         );
@@ -99,22 +112,20 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     None
 }
 
-/// Whether the writer of the cluster's present epoch says that the group's second set has everything.
-fn is_filled(
+/// The groups whose second set has everything, according to the writer of the cluster's present epoch.
+fn filled(
     world: &World,
     stored: &Stored<Volume>,
-    group: GroupIndex,
-    membership: MembershipEpoch,
-) -> bool {
-    let mut clusters = world.clusters.iter();
-    let cluster = clusters.find(|cluster| cluster.record.resource_id == stored.id);
-    let epoch = cluster.map(|cluster| VolumeEpoch(cluster.record.epoch.0));
-    let mut reports = world
-        .roster
-        .nodes()
-        .filter_map(|(node, _)| world.volume_report(node, &stored.id)?.writer);
-    reports
-        .any(|writer| Some(writer.epoch) == epoch && writer.filled.contains(&(group, membership)))
+    reports: &BTreeMap<NodeId, VolumeReport>,
+) -> BTreeSet<(GroupIndex, MembershipEpoch)> {
+    let epoch = world
+        .cluster_of(&stored.id)
+        .map(|cluster| VolumeEpoch(cluster.record.epoch.0));
+    let writers = reports.values().filter_map(|report| report.writer.as_ref());
+    writers
+        .filter(|writer| Some(writer.epoch) == epoch)
+        .flat_map(|writer| writer.filled.iter().copied())
+        .collect()
 }
 
 fn told(decision: &RepairDecision) -> String {
@@ -147,20 +158,21 @@ fn new_group(world: &World) -> Option<Group> {
 }
 
 fn nodes(world: &World) -> Vec<SegmentNode> {
-    let held = |node: &NodeId| {
-        let groups = world.volumes.values().flat_map(|v| &v.record.groups);
-        groups
-            .flat_map(Group::segments)
-            .filter(|place| place.node == *node)
-            .count()
-    };
+    let mut held: BTreeMap<&NodeId, usize> = BTreeMap::new();
+    let groups = world
+        .volumes
+        .values()
+        .flat_map(|volume| &volume.record.groups);
+    for place in groups.flat_map(Group::segments) {
+        *held.entry(&place.node).or_default() += 1;
+    }
     world
         .roster
         .nodes()
         .map(|(node, _)| SegmentNode {
             node: node.clone(),
             alive: world.roster.is_place(node),
-            segments: held(node),
+            segments: held.get(node).copied().unwrap_or_default(),
         })
         .collect()
 }

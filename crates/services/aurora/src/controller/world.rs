@@ -12,6 +12,7 @@ use quorate_rds::controller::{ControllerConfig, World as Databases};
 use quorate_rds::model::SnapshotStatus;
 
 use crate::controller::AuroraConfig;
+use crate::format::common_format;
 
 /// The catalog and the sessions at one moment.
 pub(crate) struct World {
@@ -22,6 +23,8 @@ pub(crate) struct World {
     pub(crate) backups: Vec<Stored<ClusterBackup>>,
     /// By the resource id of their cluster.
     pub(crate) volumes: BTreeMap<String, Stored<Volume>>,
+    /// The newest format of volumes that every node reads.
+    pub(crate) volume_format: u32,
 }
 
 impl Deref for World {
@@ -43,10 +46,16 @@ impl World {
         Ok(World {
             databases: Databases::look(view, roster, config)?,
             aurora: aurora.clone(),
+            volume_format: common_format(view)?,
             snapshots: view.list()?,
             backups: view.list()?,
             volumes: volumes.into_iter().map(|v| (v.id.clone(), v)).collect(),
         })
+    }
+
+    #[cfg(test)]
+    pub(crate) fn set_now(&mut self, now: quorate_base::UnixMillis) {
+        self.databases.now = now;
     }
 
     /// The cluster with this resource id.

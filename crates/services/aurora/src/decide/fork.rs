@@ -26,6 +26,7 @@ pub struct ForkOf<'a> {
 #[must_use]
 pub fn fork(volume: &Volume, of: ForkOf<'_>) -> Option<Volume> {
     let mut after = volume.clone();
+    after.larger_from = of.record.larger_from;
     let mut origins = Vec::new();
     let sources = of.complete.values().zip(&of.record.groups);
     for (index, (complete, source)) in sources.enumerate() {
@@ -115,6 +116,7 @@ mod tests {
         Volume {
             page_bytes: 8_192,
             pages_per_group: 64,
+            larger_from: None,
             wanted_groups: 1,
             groups,
             origin: None,

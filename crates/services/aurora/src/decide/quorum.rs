@@ -55,6 +55,7 @@ mod tests {
         Volume {
             page_bytes: 8192,
             pages_per_group: 1,
+            larger_from: None,
             groups: groups.into_iter().map(group).collect(),
             wanted_groups: 1,
             origin: None,

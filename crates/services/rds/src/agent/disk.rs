@@ -10,7 +10,8 @@ use crate::decide::member::{MemberFacts, MemberStep};
 use crate::model::{EngineState, EventCategory};
 
 /// The file system that holds `path`; none if it does not tell its size.
-pub(super) fn disk_of(path: &Path) -> Option<Disk> {
+#[must_use]
+pub fn disk_of(path: &Path) -> Option<Disk> {
     let found = nix::sys::statvfs::statvfs(path)
         .inspect_err(
             |error| tracing::warn!(%error, path = %path.display(), "a disk cannot be measured"),

@@ -44,6 +44,7 @@ mod upgrading;
 mod versions;
 
 pub use cancel::{CANCEL_METHOD, CancelQuestion};
+pub use disk::disk_of;
 pub use driver::StepError;
 pub use host::{AgentConfig, AgentHost};
 pub use installs::Installs;

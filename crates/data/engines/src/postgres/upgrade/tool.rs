@@ -59,7 +59,11 @@ impl PostgresUpgrade {
     /// [`EngineError::ExitedEarly`] when that server does not start; those of [`PostgresTools::initdb`].
     pub async fn prepare(&self, config: PostgresConfig) -> Result<(), EngineError> {
         let tools = PostgresTools::new(self.new.clone(), self.place.clone());
-        tools.initdb().await?;
+        // `pg_upgrade` refuses another size.
+        let old = PostgresTools::new(self.old.clone(), self.paths.clone())
+            .controldata()
+            .await?;
+        tools.with_segment_bytes(old.segment_bytes).initdb().await?;
         let server = PostgresServer::new(self.new.clone(), self.place.clone(), Limits::default());
         let running = server.start(config.clone(), None, EMPTY_WAIT).await?;
         if locales::are_used(&self.place.data()) {

@@ -15,7 +15,7 @@ fn writer(groups: u32) -> Writer {
         reached: BTreeMap::new(),
     };
     let groups = (0..groups).map(|i| (GroupIndex(i), group.clone()));
-    Writer::recovered(history, 10, groups.collect())
+    Writer::recovered(history, GroupSizes::even(10), groups.collect())
 }
 
 fn all_reach(writer: &mut Writer, group: u32, copies: std::ops::Range<u32>, scl: u64) {
@@ -41,7 +41,7 @@ fn a_writer_that_has_written_nothing_waits_for_nothing() {
         at: Lsn(7),
         start: Lsn(2_000_000),
     });
-    let writer = Writer::recovered(history, 10, BTreeMap::new());
+    let writer = Writer::recovered(history, GroupSizes::even(10), BTreeMap::new());
     assert_eq!((writer.last(), writer.vdl()), (Lsn(7), Lsn(7)));
     assert_eq!(writer.next(), Lsn(2_000_000));
 }

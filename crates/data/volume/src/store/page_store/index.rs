@@ -44,9 +44,9 @@ pub(in crate::store) struct Meta {
 pub(in crate::store) struct SupersededKey([u8; 29]);
 
 impl SupersededKey {
-    /// Before all of a layer.
-    pub(in crate::store) fn first(number: u32) -> SupersededKey {
-        SupersededKey(superseded_key(number, Lsn(0), PageId(0), Lsn(0)))
+    /// Before those of a layer that were superseded at `by` or later.
+    pub(in crate::store) fn first(number: u32, by: Lsn) -> SupersededKey {
+        SupersededKey(superseded_key(number, by, PageId(0), Lsn(0)))
     }
 }
 

@@ -18,18 +18,18 @@ const SPARSE_PERCENT: u64 = 40;
 /// A file with more live content is never rewritten.
 const DENSE_PERCENT: u64 = 90;
 /// Versions that one batch moves.
-const MOVED_ROWS_MAX: usize = 1_024;
+const MOVED_ROWS_MAX: usize = 256;
 
 impl PageStore {
-    /// Does one step. False if there was nothing to do.
-    pub(in crate::store) fn reclaim(&self) -> Result<bool, StoreError> {
+    /// Does one step, and calls `rest` between its batches. False if there was nothing to do.
+    pub(in crate::store) fn reclaim(&self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
         let mut migrated_to = self
             .migrated_to
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let sparsest = sparsest(&self.files());
         if let Some(file) = sparsest {
-            self.empty_file(file)?;
+            self.empty_file(file, rest)?;
         } else if let Some(after) = *migrated_to {
             *migrated_to = self.migrate(after)?;
         } else {
@@ -38,10 +38,10 @@ impl PageStore {
         Ok(true)
     }
 
-    fn empty_file(&self, file: u32) -> Result<(), StoreError> {
+    fn empty_file(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), StoreError> {
         let is_live = |files: &PageFiles| files.usage[&file].live.stored_bytes > 0;
         if is_live(&self.files()) {
-            self.move_live_pages(file)?;
+            self.move_live_pages(file, rest)?;
         }
         let mut files = self.files();
         if is_live(&files) {
@@ -56,8 +56,9 @@ impl PageStore {
         Ok(files.remove(file)?)
     }
 
-    fn move_live_pages(&self, file: u32) -> Result<(), StoreError> {
+    fn move_live_pages(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), StoreError> {
         for entries in self.folder.entries(file)?.chunks(MOVED_ROWS_MAX) {
+            rest();
             let (mut files, mut batch) = (self.files(), self.batch());
             for (key, offset, bytes) in entries {
                 if let Some(Stored::At(at)) = self.version(*key)?.map(|version| version.stored)
@@ -173,7 +174,7 @@ mod tests {
         };
         for steps in 0..=4 {
             let store = PageStore::open(folder.path(), &Options::default()).unwrap();
-            assert!((0..steps).all(|_| store.reclaim().unwrap()));
+            assert!((0..steps).all(|_| store.reclaim(&mut || ()).unwrap()));
             let read = |version| store.content(&segment, &version).unwrap();
             assert!(
                 store
@@ -185,7 +186,7 @@ mod tests {
             store.persist().unwrap();
         }
         let store = PageStore::open(folder.path(), &Options::default()).unwrap();
-        assert!(!store.reclaim().unwrap());
+        assert!(!store.reclaim(&mut || ()).unwrap());
         assert_eq!(store.rows.blob_file_count(), 0);
     }
 }

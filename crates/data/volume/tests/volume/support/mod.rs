@@ -139,7 +139,8 @@ impl Region {
                 volume: VolumeId(String::from("cluster-TEST")),
                 page_bytes: PAGE_BYTES,
                 pages_per_group: PAGES_PER_GROUP,
-                compresses: true,
+                larger_from: None,
+                format: quorate_volume::VOLUME_FORMAT,
                 groups: BTreeMap::new(),
             },
             nodes,
@@ -350,17 +351,20 @@ impl Region {
         View::open(self.caller.clone(), self.layout.clone(), self.id('b'), id).await
     }
 
-    /// Waits until every segment of the zone's node is like that.
-    pub(crate) async fn wait_for(&self, is: impl Fn(&SegmentStatus) -> bool, zone: char) {
+    pub(crate) fn statuses(&self, zone: char) -> Vec<SegmentStatus> {
         let node = &self.nodes[&self.id(zone)];
         let host = node.running.as_ref().unwrap().host.as_ref().unwrap();
+        let segments = host.segments(&self.layout.volume);
+        segments
+            .iter()
+            .map(|segment| host.status(segment).unwrap())
+            .collect()
+    }
+
+    /// Waits until every segment of the zone's node is like that.
+    pub(crate) async fn wait_for(&self, is: impl Fn(&SegmentStatus) -> bool, zone: char) {
         let all = async {
-            loop {
-                let segments = host.segments(&self.layout.volume);
-                let mut statuses = segments.iter().map(|segment| host.status(segment).unwrap());
-                if statuses.all(|status| is(&status)) {
-                    return;
-                }
+            while !self.statuses(zone).iter().all(&is) {
                 tokio::task::yield_now().await;
             }
         };
@@ -465,8 +469,10 @@ impl Region {
         }
     }
 
-    pub(crate) async fn grow(&mut self) {
-        self.add_group();
+    pub(crate) async fn grow_to(&mut self, groups: u32) {
+        while self.layout.groups.len() < groups as usize {
+            self.add_group();
+        }
         self.arrange().await;
     }
 

@@ -105,7 +105,7 @@ impl<'a> Archiver<'a> {
             None => (source.complete().await?.vdl, UnixMillis(0)),
         };
         let header = RedoHeader {
-            compresses: layout.compresses,
+            compresses: layout.compresses(),
             volume,
             page_bytes: layout.page_bytes,
             pages_per_group: layout.pages_per_group,
@@ -206,7 +206,7 @@ impl<'a> Archiver<'a> {
             && layout != self.layout
         {
             self.source.set_layout(layout.clone());
-            self.spool.set_compresses(layout.compresses);
+            self.spool.set_compresses(layout.compresses());
             self.layout = layout;
         }
         let asked_at = UnixMillis::now();

@@ -126,6 +126,10 @@ impl ClusterServer for ClusterMysql {
         Ok(false)
     }
 
+    async fn has_clients(&self) -> Result<bool, EngineError> {
+        self.running.has_clients().await
+    }
+
     async fn stand_alone(&self) -> Result<(), EngineError> {
         stand_alone(&self.running).await
     }

@@ -17,6 +17,7 @@ use quorate_engines::{EngineError, MemberPaths, UpgradeTool, Upstream};
 use quorate_rds::agent::{StepError, application_name, listen_address};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_volume::VOLUME_FORMAT;
 
 use super::functions::AURORA_FUNCTIONS;
 use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, SharingReader, limits};
@@ -32,6 +33,8 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Without full pages, this much log may change a few thousand pages.
 const CHECKPOINT_LOG_BYTES: u64 = 1 << 20;
+/// A promotion copies the last file of the log while clients wait. With the usual 16 MiB that is half of a failover.
+const SEGMENT_BYTES: u64 = 4 << 20;
 
 /// Settings that stand unless a parameter group says otherwise. New log files are sparse and never used twice: the volume
 /// keeps what changed of each page, and that is least where nothing was before. Checkpoints are too frequent to log
@@ -67,7 +70,12 @@ impl ClusterEngine for Postgres {
     }
 
     async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        Ok(member.postgres_tools(look)?.initdb_in_place().await?)
+        let mut tools = member.postgres_tools(look)?;
+        // A node of an earlier release could not bring such a database to another major version.
+        if member.layout(look)?.format >= VOLUME_FORMAT {
+            tools = tools.with_segment_bytes(SEGMENT_BYTES);
+        }
+        Ok(tools.initdb_in_place().await?)
     }
 
     async fn launch(
@@ -129,6 +137,10 @@ impl ClusterServer for RunningPostgres {
 
     async fn is_outgrown(&self, member: &Member, look: &Look) -> Result<bool, StepError> {
         member.is_postgres_outgrown(look, self).await
+    }
+
+    async fn has_clients(&self) -> Result<bool, EngineError> {
+        self.has_clients().await
     }
 
     async fn stand_alone(&self) -> Result<(), EngineError> {
@@ -202,7 +214,7 @@ fn keep_temporary_files_local(member: &Member, look: &Look) -> Result<(), StepEr
         .account
         .make_private_dir(&member.paths.root().join("temporary"))?;
     let link = member.paths.data().join("base/pgsql_tmp");
-    if link.is_symlink() || !member.layout(look)?.compresses {
+    if link.is_symlink() || member.layout(look)?.format < VOLUME_FORMAT {
         return Ok(());
     }
     let failed = || EngineError::io("link the folder of temporary files");

@@ -108,6 +108,9 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Whether it cannot go on, as its writer has a higher limit than it has. Started again, it has as much.
     async fn is_outgrown(&self, member: &Member, look: &Look) -> Result<bool, StepError>;
 
+    /// Whether a user is connected.
+    async fn has_clients(&self) -> Result<bool, EngineError>;
+
     /// Has it forget whom it followed.
     async fn stand_alone(&self) -> Result<(), EngineError>;
 

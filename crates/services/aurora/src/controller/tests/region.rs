@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_base::{Epoch, NodeId};
-use quorate_control::{Catalog, Endpoint, Roster, Session, Sessions, Stored, Txn};
+use quorate_base::{Epoch, NodeId, UnixMillis};
+use quorate_control::{Catalog, Endpoint, Plan, Roster, Session, Sessions, Stored, Txn};
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{
     AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterStatus, Group,
@@ -50,6 +50,8 @@ pub(super) struct Region {
     pub(super) backs_up: bool,
     /// Time between two trial restores; 0: there are none.
     pub(super) trial_every_ms: u64,
+    /// The time, where it is simulated.
+    pub(super) now: Option<UnixMillis>,
 }
 
 pub(super) fn node(name: &str) -> NodeId {
@@ -73,6 +75,21 @@ pub(super) fn asked(members: u16) -> Cluster {
         member.following = None;
     }
     cluster
+}
+
+/// Stops or starts a cluster, as the API does.
+pub(super) fn desire(
+    cluster: &mut Cluster,
+    desired: Desired,
+    status: ClusterStatus,
+    of_members: Status,
+) {
+    cluster.desired = desired;
+    cluster.status = status;
+    let members = cluster.members.values_mut();
+    for member in members.filter(|m| m.desired == MemberDesired::Running) {
+        member.status = of_members;
+    }
 }
 
 impl Region {
@@ -103,6 +120,7 @@ impl Region {
             filling: BTreeSet::new(),
             backs_up: false,
             trial_every_ms: 0,
+            now: None,
         }
     }
 
@@ -246,6 +264,12 @@ impl Region {
 
     /// Makes the next change that is due to the cluster or its volume, and says what it was.
     pub(super) async fn step(&self) -> Option<String> {
+        let plan = self.plan().await?;
+        self.catalog.commit(plan.txn).await.unwrap();
+        Some(plan.what)
+    }
+
+    pub(super) async fn plan(&self) -> Option<Plan> {
         let clusters: Vec<Stored<Cluster>> = self.catalog.view().list().unwrap();
         let stored = clusters.into_iter().next()?;
         let volume: Option<Stored<Volume>> =
@@ -253,12 +277,10 @@ impl Region {
         let sessions = self.sessions(&stored.record, volume.as_ref().map(|v| &v.record));
         let world = self.look(sessions);
         let mut snapshots = world.snapshots.iter();
-        let plan = plan_cluster(&world, &stored)
+        plan_cluster(&world, &stored)
             .or_else(|| snapshots.find_map(|snapshot| plan_snapshot(&world, snapshot)))
             .or_else(|| plan_backup(&world, &stored))
-            .or_else(|| volume.as_ref().and_then(|v| plan_volume(&world, v)))?;
-        self.catalog.commit(plan.txn).await.unwrap();
-        Some(plan.what)
+            .or_else(|| volume.as_ref().and_then(|v| plan_volume(&world, v)))
     }
 
     /// Makes every change that is due to backups of clusters that are gone.
@@ -285,7 +307,9 @@ impl Region {
             backup_trial_every_ms: self.trial_every_ms,
             ..config()
         };
-        World::look(view, roster, &config, &self.aurora()).unwrap()
+        let mut world = World::look(view, roster, &config, &self.aurora()).unwrap();
+        world.set_now(self.now.unwrap_or(world.now));
+        world
     }
 
     fn aurora(&self) -> AuroraConfig {

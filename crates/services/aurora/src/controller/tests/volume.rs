@@ -1,7 +1,7 @@
 //! A volume grows, and loses segments.
 
-use quorate_control::Txn;
-use quorate_volume::protocol::{MembershipEpoch, VolumeId};
+use quorate_control::{NodeRecord, Txn};
+use quorate_volume::protocol::{GroupIndex, MembershipEpoch, VolumeId};
 
 use super::region::{REPLACE_AFTER_MS, Region, node};
 
@@ -72,4 +72,41 @@ async fn a_replacement_is_finished_when_it_is_filled() {
             .iter()
             .all(|place| place.node != node("a-1"))
     );
+}
+
+/// Gives the volume all but one of so many groups, and has the controller add the last one.
+async fn grow_to(region: &Region, groups: u32, volume_format: u32) -> Option<GroupIndex> {
+    let stored = region.volume().await;
+    let mut record = stored.record.clone();
+    record
+        .groups
+        .resize(groups as usize - 1, stored.record.groups[0].clone());
+    record.wanted_groups = groups;
+    let known = NodeRecord {
+        address: quorate_rds::clusters::fixture::address(1),
+        voter: true,
+        started_at: quorate_base::UnixMillis(0),
+        version: String::new(),
+        volume_format,
+    };
+    let txn = Txn::new()
+        .replace(&stored, &record)
+        .put(node("b-1").as_str(), &known);
+    region.catalog.commit(txn).await.unwrap();
+    region.decide().await;
+    region.volume().await.record.larger_from
+}
+
+#[tokio::test]
+async fn groups_get_larger_once_there_are_many_and_every_node_knows_how() {
+    let region = Region::running(1).await;
+    assert_eq!(grow_to(&region, 64, 2).await, None);
+    assert_eq!(grow_to(&region, 70, 0).await, None);
+    assert_eq!(grow_to(&region, 71, 2).await, Some(GroupIndex(70)));
+    assert_eq!(grow_to(&region, 397, 2).await, Some(GroupIndex(70)));
+    let bytes = serde_json::to_vec(&region.volume().await.record)
+        .unwrap()
+        .len();
+    eprintln!("the record of 397 groups has {bytes} bytes");
+    assert!(bytes < 128 << 10);
 }

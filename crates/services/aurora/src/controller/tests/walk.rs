@@ -10,7 +10,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterOrder, ClusterStatus, MemberD
 use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, Status};
 
-use super::region::{Region, asked, node};
+use super::region::{Region, asked, desire, node};
 
 const NODES: [&str; 4] = ["a-1", "a-2", "b-1", "c-1"];
 const MEMBERS: [&str; 3] = ["m1", "m2", "m3"];
@@ -124,14 +124,7 @@ impl Walk {
     }
 
     async fn order(&self, desired: Desired, status: ClusterStatus, of_members: Status) {
-        let change = |cluster: &mut Cluster| {
-            cluster.desired = desired;
-            cluster.status = status;
-            let members = cluster.members.values_mut();
-            for member in members.filter(|m| m.desired == MemberDesired::Running) {
-                member.status = of_members;
-            }
-        };
+        let change = |cluster: &mut Cluster| desire(cluster, desired, status, of_members);
         self.region.change(change).await;
     }
 

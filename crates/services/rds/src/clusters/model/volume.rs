@@ -21,8 +21,11 @@ use quorate_volume::protocol::{
 pub struct Volume {
     /// Bytes of a page.
     pub page_bytes: u32,
-    /// Pages of a protection group: the size by which the volume grows.
+    /// Pages of each of the first protection groups.
     pub pages_per_group: u64,
+    /// The first larger group (`GroupSizes`). Format 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub larger_from: Option<GroupIndex>,
     /// The groups, by their index. Empty until the controller has placed the first one.
     pub groups: Vec<Group>,
     /// How many groups there should be: 1 at creation, raised by the writer's agent, never lowered.

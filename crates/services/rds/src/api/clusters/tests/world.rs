@@ -32,6 +32,7 @@ impl World {
         let volume = Volume {
             page_bytes: 8_192,
             pages_per_group: 32,
+            larger_from: None,
             groups: Vec::new(),
             wanted_groups: 1,
             origin: None,

@@ -1,0 +1,32 @@
+//! The features and limits that a mount asks of the kernel.
+
+use std::io;
+
+use fuser::{InitFlags, KernelConfig};
+
+/// How much one request may carry.
+pub(super) const REQUEST_BYTES_MAX: u32 = 1 << 20;
+const BACKGROUND_MAX: u16 = 64;
+
+pub(super) fn negotiate(config: &mut KernelConfig) -> io::Result<()> {
+    for wanted in [
+        InitFlags::FUSE_PARALLEL_DIROPS,
+        InitFlags::FUSE_ASYNC_DIO,
+        InitFlags::FUSE_DO_READDIRPLUS,
+        InitFlags::FUSE_READDIRPLUS_AUTO,
+        InitFlags::FUSE_CACHE_SYMLINKS,
+        // Nobody but this mount changes a file: cached pages stay, whatever its times are.
+        InitFlags::FUSE_EXPLICIT_INVAL_DATA,
+    ] {
+        // An older kernel does without.
+        let _ = config.add_capabilities(wanted);
+    }
+    let refused = |limit| io::Error::other(format!("the kernel's limit is {limit}"));
+    config.set_max_write(REQUEST_BYTES_MAX).map_err(refused)?;
+    if let Err(limit) = config.set_max_readahead(REQUEST_BYTES_MAX) {
+        config.set_max_readahead(limit).map_err(refused)?;
+    }
+    let refused = |limit| io::Error::other(format!("the kernel's limit is {limit}"));
+    config.set_max_background(BACKGROUND_MAX).map_err(refused)?;
+    Ok(())
+}

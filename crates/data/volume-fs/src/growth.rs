@@ -1,0 +1,95 @@
+//! How many pages are kept ready for a growing file.
+//!
+//! Files that grow in turn get one extent for each such run, and a mount holds all extents in memory. So the runs grow with
+//! the volume. Ready pages take numbers, but no room on any disk.
+
+use crate::state::State;
+
+/// Any file gets this part of its size, up to `SHORT_PAGES_MAX`.
+const SHORT_SHARE: u64 = 8;
+const SHORT_PAGES_MAX: u64 = 64;
+/// A long run is so many times the file's size, but no more than this part of the volume.
+const LONG_FACTOR: u64 = 31;
+const LONG_SHARE: u64 = 1_024;
+/// No run is long once this part of the volume is kept ready.
+const READY_SHARE: u64 = 8;
+/// PostgreSQL's files end here, so a run that went further would never be used.
+const BOUNDARY_BYTES: u64 = 1 << 30;
+
+impl State {
+    /// For a file that has `pages` pages, and is about to end at block `end`.
+    pub(crate) fn pages_ahead(&self, pages: u64, end: u64) -> u64 {
+        let mut ahead = (pages / SHORT_SHARE).min(SHORT_PAGES_MAX);
+        if self.ready_pages < self.used() / READY_SHARE {
+            ahead = ahead.max((pages * LONG_FACTOR).min(self.used() / LONG_SHARE));
+        }
+        ahead.min(end.next_multiple_of(BOUNDARY_BYTES / self.page_bytes) - end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Instant;
+
+    use super::*;
+    use crate::testing::MemoryPages;
+    use crate::{AllocateHow, FileSystem, Ino, Owner};
+
+    const PAGE_BYTES: u64 = 8_192;
+    const SIDE_BY_SIDE: u64 = 8;
+
+    /// Grows a file as writes of single pages would, up to the end of its next run. False once it is full.
+    fn grow(files: &FileSystem, file: Ino) -> bool {
+        let size = files.attributes(file).unwrap().size;
+        if size == BOUNDARY_BYTES {
+            return false;
+        }
+        let ready = files
+            .shared
+            .lock()
+            .ready
+            .get(&file.0)
+            .map_or(1, |run| run.len);
+        files
+            .allocate(file, size, ready * PAGE_BYTES, AllocateHow::Grow)
+            .unwrap();
+        true
+    }
+
+    /// `GIB=131072` gives the figures for the largest volume.
+    #[test]
+    fn tables_that_grow_side_by_side_take_few_extents() {
+        let gib: u64 = std::env::var("GIB").map_or(2_048, |gib| gib.parse().unwrap());
+        let pages = Arc::new(MemoryPages::forgetful(PAGE_BYTES as usize, 1 << 35));
+        let files = FileSystem::open_or_format(pages.clone()).unwrap();
+        for round in 0..gib / SIDE_BY_SIDE {
+            let make = |table| {
+                let (name, owner) = (format!("{table}.{round}"), Owner { uid: 0, gid: 0 });
+                files
+                    .make(Ino::ROOT, name.as_bytes(), 0o100_600, 0, owner)
+                    .unwrap()
+                    .ino
+            };
+            let mut growing: Vec<Ino> = (0..SIDE_BY_SIDE).map(make).collect();
+            while !growing.is_empty() {
+                growing.retain(|file| grow(&files, *file));
+            }
+        }
+        assert_eq!(files.shared.lock().ready_pages, 0);
+        drop(files);
+        let begun = Instant::now();
+        let files = FileSystem::open(pages).unwrap();
+        let (took, state) = (begun.elapsed(), files.shared.lock());
+        let extents: usize = state
+            .inodes
+            .values()
+            .map(|inode| inode.extents.iter().count())
+            .sum();
+        eprintln!(
+            "{extents} extents in {} bytes of rows, loaded in {took:?}",
+            state.rows.pages() * PAGE_BYTES
+        );
+        assert!((extents as u64) < 10_000 + 6 * gib, "{extents}");
+    }
+}

@@ -1,0 +1,82 @@
+//! Background work yields to commits.
+//!
+//! A node has a greater share of the processors than engines have, so the scheduler would let its background work go first.
+//! That work rests between short steps instead, for as long as the log takes writes.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use super::entry::Position;
+use super::segment_store::SegmentStore;
+
+/// Work between two rests.
+const STEP: Duration = Duration::from_micros(500);
+/// A rest is so many times as long as the step before it.
+const REST_FACTOR: u32 = 4;
+/// A long step has mostly waited for the disk.
+const REST_MAX: Duration = Duration::from_millis(20);
+/// A node outside the quickest quorum gets its records in batches, which are less far apart than this.
+const QUIET_AFTER: Duration = Duration::from_millis(100);
+
+/// The rests of one piece of work.
+pub(super) struct Pace<'a> {
+    store: &'a SegmentStore,
+    step_began: Instant,
+    log_end: Position,
+    busy_until: Instant,
+}
+
+/// Background work does not rest while one of these exists.
+#[must_use]
+pub struct Hurry<'a>(&'a AtomicUsize);
+
+impl SegmentStore {
+    /// For a caller that waits for background work.
+    pub fn hurry(&self) -> Hurry<'_> {
+        let hurried = &self.log().hurried;
+        hurried.fetch_add(1, Ordering::Relaxed);
+        Hurry(hurried)
+    }
+
+    pub(super) fn pace(&self) -> Pace<'_> {
+        let now = Instant::now();
+        Pace {
+            store: self,
+            step_began: now,
+            log_end: self.log().queue().end(),
+            busy_until: now,
+        }
+    }
+}
+
+impl Drop for Hurry<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Pace<'_> {
+    /// Rests if that is due. The caller holds no lock that commits or reads need.
+    pub(super) fn rest(&mut self) {
+        let worked = self.step_began.elapsed();
+        if worked < STEP {
+            return;
+        }
+        if self.yields() {
+            std::thread::sleep(REST_MAX.min(worked * REST_FACTOR));
+        }
+        self.step_began = Instant::now();
+    }
+
+    /// Whether commits go first. They do not once the log outgrows its usual length, as in a bulk load.
+    pub(super) fn yields(&mut self) -> bool {
+        let (log, now) = (self.store.log(), Instant::now());
+        let end = log.queue().end();
+        if std::mem::replace(&mut self.log_end, end) != end {
+            self.busy_until = now + QUIET_AFTER;
+        }
+        now < self.busy_until
+            && log.hurried.load(Ordering::Relaxed) == 0
+            && self.store.log_bytes() < log.options.log_bytes_kept * 3 / 2
+    }
+}

@@ -1,0 +1,229 @@
+//! A member on one node: it does what `decide_member` says, as `agent::steps` does.
+
+use quorate_base::{Epoch, NodeId};
+use quorate_rds::clusters::fixture::address;
+use quorate_rds::clusters::model::Cluster;
+use quorate_rds::clusters::records::{self, At};
+
+use super::super::region::Region;
+use super::storage::{Breach, Broken, Storage};
+use crate::decide::member::{EngineFacts, MemberFacts, MemberStep, MountFacts, decide_member};
+
+#[derive(Debug)]
+pub(super) struct Agent {
+    pub(super) id: String,
+    pub(super) node: NodeId,
+    /// The record as the node last saw it.
+    pub(super) view: Cluster,
+    pub(super) mount: MountFacts,
+    pub(super) engine: EngineFacts,
+    crashed: bool,
+    pub(super) gave_up: Option<Epoch>,
+    /// The last epoch that its disk says it has opened.
+    pub(super) opened: Option<Epoch>,
+    /// Whether its mount shows the files of a reader that follows the volume.
+    follows: bool,
+    /// The writes that its engine has.
+    rows: u64,
+    broken: Option<Broken>,
+}
+
+impl Agent {
+    pub(super) fn new(id: &str, node: &NodeId, view: &Cluster, broken: Option<Broken>) -> Agent {
+        Agent {
+            id: id.to_owned(),
+            node: node.clone(),
+            view: view.clone(),
+            mount: MountFacts::None,
+            engine: EngineFacts::Down,
+            crashed: false,
+            gave_up: None,
+            opened: None,
+            follows: false,
+            rows: 0,
+            broken,
+        }
+    }
+
+    pub(super) fn is_placed_in(&self, cluster: &Cluster) -> bool {
+        cluster
+            .members
+            .get(&self.id)
+            .is_some_and(|member| member.node.as_ref() == Some(&self.node))
+    }
+
+    pub(super) fn kill(&mut self) {
+        self.end_all();
+        self.gave_up = self.opened;
+    }
+
+    pub(super) fn crash_engine(&mut self) {
+        self.crashed |= self.engine != EngineFacts::Down;
+        self.engine = EngineFacts::Down;
+    }
+
+    fn end_all(&mut self) {
+        (self.mount, self.engine) = (MountFacts::None, EngineFacts::Down);
+        (self.crashed, self.follows) = (false, false);
+    }
+
+    /// The mount and the engine go on by themselves. Clients write to any engine that lets them.
+    pub(super) fn work(&mut self, storage: &mut Storage, is_writable: bool) -> Result<(), Breach> {
+        match (self.mount, self.engine) {
+            (MountFacts::Ended, _) => {}
+            (MountFacts::Opening { at: None }, _) => self.mount = MountFacts::Mounted { at: None },
+            (MountFacts::Opening { at: Some(at) }, _) if is_writable => {
+                self.mount = match storage.open(at, &self.id)? {
+                    true if self.follows => MountFacts::Sealed { at },
+                    true => MountFacts::Mounted { at: Some(at) },
+                    false => MountFacts::Ended,
+                };
+            }
+            (MountFacts::Mounted { at: Some(at) }, EngineFacts::Writes) => {
+                if is_writable && !storage.write(at, &mut self.rows)? {
+                    self.mount = MountFacts::Ended;
+                }
+            }
+            (_, EngineFacts::Writes) => return Err(Breach::NotDurable),
+            (_, EngineFacts::Reads) => self.rows = storage.rows.min(self.rows + 1),
+            (_, EngineFacts::Down) => {}
+        }
+        Ok(())
+    }
+
+    fn facts(&mut self) -> MemberFacts {
+        let cluster = &self.view;
+        let writes = cluster.is_writer(&self.id);
+        let has_opened = !matches!(
+            self.mount,
+            MountFacts::None | MountFacts::Opening { at: None } | MountFacts::Mounted { at: None }
+        );
+        if writes && !has_opened && cluster.opened == Some(cluster.epoch) {
+            self.gave_up = cluster.opened;
+        }
+        MemberFacts {
+            desired: cluster.desired,
+            deleted: records::may_let_go(cluster, &self.id),
+            writes,
+            epoch: cluster.epoch,
+            created: cluster.created,
+            writer_serves: cluster.writer_runs(),
+            unwritable: cluster.unwritable.is_some(),
+            mount: self.mount,
+            engine: self.engine,
+            crashed: self.crashed,
+            gave_up: self.gave_up,
+            reboot: cluster.members[&self.id].order.is_some(),
+            upgrades: false,
+            promotable: self.follows,
+        }
+    }
+
+    /// One look, and its step. Unless `is_lucky`, a promotion fails and a new reader cannot follow the volume.
+    pub(super) async fn step(&mut self, region: &Region, storage: &mut Storage, is_lucky: bool) {
+        if !self.is_placed_in(&self.view) {
+            return self.end_all();
+        }
+        let at = Some(self.view.epoch);
+        match decide_member(&self.facts()) {
+            MemberStep::StopAll | MemberStep::StopInOrder => self.end_all(),
+            MemberStep::NoteStopped => drop(self.change(region, records::member_stopped).await),
+            MemberStep::LetGo => {
+                self.end_all();
+                self.change(region, |cluster, at| {
+                    records::member_let_go(cluster, at.member, at.node)
+                })
+                .await;
+            }
+            MemberStep::GiveUp => {
+                self.end_all();
+                self.gave_up = at;
+            }
+            MemberStep::Seal if self.broken == Some(Broken::Seal) => {
+                self.engine = EngineFacts::Writes
+            }
+            MemberStep::MountWriter | MemberStep::Seal => {
+                self.opened = at;
+                if self.broken == Some(Broken::Claim)
+                    || self.change(region, records::volume_opened).await
+                {
+                    self.mount = MountFacts::Opening { at };
+                }
+            }
+            MemberStep::Promote if is_lucky => self.promote(storage),
+            MemberStep::Promote | MemberStep::Remount => {
+                self.end_all();
+                self.mount = MountFacts::Mounted { at };
+            }
+            MemberStep::MountReader => {
+                self.change(region, records::member_builds).await;
+                self.follows = is_lucky && self.view.writer_runs();
+                (self.mount, self.rows) = (MountFacts::Opening { at: None }, storage.rows);
+            }
+            MemberStep::Initialize | MemberStep::StartWriter => {
+                (self.engine, self.rows) = (EngineFacts::Writes, storage.rows)
+            }
+            MemberStep::StartReader => self.engine = EngineFacts::Reads,
+            MemberStep::Restart => self.restart(region).await,
+            MemberStep::Supervise => drop(self.change(region, serves).await),
+            MemberStep::Upgrade | MemberStep::Wait(_) => {}
+        }
+    }
+
+    fn promote(&mut self, storage: &mut Storage) {
+        if self.broken != Some(Broken::Tail) {
+            self.rows = storage.rows;
+        }
+        self.mount = MountFacts::Mounted {
+            at: Some(self.view.epoch),
+        };
+        (self.engine, self.follows) = (EngineFacts::Writes, false);
+        storage.promotions += 1;
+    }
+
+    async fn restart(&mut self, region: &Region) {
+        self.change(region, records::member_builds).await;
+        self.engine = EngineFacts::Down;
+        if self.follows {
+            self.end_all();
+        }
+        self.change(region, records::member_rebooted).await;
+    }
+
+    /// Changes the newest record, in the name of the epoch of its own view.
+    async fn change(
+        &self,
+        region: &Region,
+        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
+    ) -> bool {
+        let stored = region.cluster().await;
+        let at = At {
+            member: &self.id,
+            node: &self.node,
+            epoch: self.view.epoch,
+            now: region.now.unwrap(),
+        };
+        let Some(record) = change(&stored.record, &at).filter(|record| *record != stored.record)
+        else {
+            return false;
+        };
+        region
+            .catalog
+            .commit(records::change(&stored, &record))
+            .await
+            .unwrap();
+        true
+    }
+}
+
+pub(super) fn address_of(member: &str) -> std::net::SocketAddr {
+    address(member[1..].parse().unwrap())
+}
+
+fn serves(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
+    let Some(record) = records::writer_serves(cluster, at, address_of(at.member)) else {
+        return records::reader_runs(cluster, at, address_of(at.member));
+    };
+    let fingerprint = cluster.settings.master_verifier.fingerprint();
+    records::credentials_taken(&record, at, &fingerprint).or(Some(record))
+}

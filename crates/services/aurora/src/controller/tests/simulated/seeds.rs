@@ -1,0 +1,49 @@
+//! `SEEDS=n` runs more seeds, and `FROM=n` others.
+
+use super::storage::{Breach, Broken};
+use super::world::run_seed;
+
+fn number(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |number| number.parse().unwrap())
+}
+
+#[tokio::test]
+async fn every_promise_is_kept_in_every_seed() {
+    let (from, mut epochs, mut promotions) = (number("FROM", 1), 0, 0);
+    for seed in from..from + number("SEEDS", 30) {
+        let storage = run_seed(seed, None)
+            .await
+            .unwrap_or_else(|breach| panic!("seed {seed}: {breach:?}"));
+        epochs += storage.opened.len();
+        promotions += storage.promotions;
+    }
+    eprintln!("{epochs} epochs, {promotions} readers promoted running");
+}
+
+#[tokio::test]
+async fn the_same_seed_is_the_same_run() {
+    let (one, other) = (
+        run_seed(3, None).await.unwrap(),
+        run_seed(3, None).await.unwrap(),
+    );
+    assert_eq!((one.opened, one.rows), (other.opened, other.rows));
+}
+
+async fn first_breach(broken: Broken) -> Option<Breach> {
+    for seed in 1..100 {
+        if let Err(breach) = run_seed(seed, Some(broken)).await {
+            return Some(breach);
+        }
+    }
+    None
+}
+
+#[tokio::test]
+async fn each_broken_rule_is_caught() {
+    assert!(matches!(
+        first_breach(Broken::Claim).await,
+        Some(Breach::OpenedTwice(_))
+    ));
+    assert_eq!(first_breach(Broken::Tail).await, Some(Breach::Lost));
+    assert_eq!(first_breach(Broken::Seal).await, Some(Breach::NotDurable));
+}

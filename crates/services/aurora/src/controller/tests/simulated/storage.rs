@@ -1,0 +1,66 @@
+//! The volume as its protocol promises it, and the checks on those who write it.
+
+use std::collections::BTreeMap;
+
+use quorate_base::Epoch;
+
+/// A broken promise.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Breach {
+    OpenedTwice(Epoch),
+    /// An engine took a write although it lacked an acknowledged one.
+    Lost,
+    /// An engine took a write into a reader's overlay.
+    NotDurable,
+    /// The writer's endpoint leads to a member that has not opened the present epoch.
+    Misled,
+    Stuck(String),
+}
+
+/// A rule that agents break on purpose, to show that the checks see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Broken {
+    /// Opening an epoch without claiming it in the catalog.
+    Claim,
+    /// Promoting a reader without the rest of the log.
+    Tail,
+    /// Promoting a reader without sealing the volume.
+    Seal,
+}
+
+#[derive(Default)]
+pub(super) struct Storage {
+    /// The member that opened each epoch. The last one may write.
+    pub(super) opened: BTreeMap<Epoch, String>,
+    /// Acknowledged writes.
+    pub(super) rows: u64,
+    /// Readers that took over while they ran.
+    pub(super) promotions: u64,
+}
+
+impl Storage {
+    fn is_fenced(&self, at: Epoch) -> bool {
+        self.opened.keys().next_back() > Some(&at)
+    }
+
+    /// False if a later epoch has fenced this one.
+    pub(super) fn open(&mut self, at: Epoch, member: &str) -> Result<bool, Breach> {
+        match self.opened.insert(at, member.to_owned()) {
+            Some(_) => Err(Breach::OpenedTwice(at)),
+            None => Ok(!self.is_fenced(at)),
+        }
+    }
+
+    /// Adds a row to those of an engine. False if it is fenced.
+    pub(super) fn write(&mut self, at: Epoch, rows: &mut u64) -> Result<bool, Breach> {
+        if self.is_fenced(at) {
+            return Ok(false);
+        }
+        if *rows != self.rows {
+            return Err(Breach::Lost);
+        }
+        self.rows += 1;
+        *rows = self.rows;
+        Ok(true)
+    }
+}

@@ -1,0 +1,240 @@
+//! One seed: a time with faults and orders, then a calm in which the cluster has to come right.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_control::{CatalogError, Plan};
+use quorate_rds::clusters::fixture::NOW;
+use quorate_rds::clusters::model::{
+    Cluster, ClusterOrder, ClusterStatus, MemberDesired, MemberOrder,
+};
+use quorate_rds::model::{Desired, Status};
+
+use super::super::region::{REPLACE_AFTER_MS, Region, asked, desire, node};
+use super::agent::{Agent, address_of};
+use super::storage::{Breach, Broken, Storage};
+use crate::decide::member::{EngineFacts, MountFacts};
+
+const NODES: [&str; 4] = ["a-1", "a-2", "b-1", "c-1"];
+const TICK_MS: u64 = 250;
+const FAULTY_TICKS: u64 = 150;
+const CALM_TICKS_MAX: u64 = 100;
+
+struct Simulation {
+    chance: ChaCha8Rng,
+    region: Region,
+    storage: Storage,
+    agents: Vec<Agent>,
+    /// Nodes without processes. Others that are away are only silent to the leader.
+    dead: BTreeSet<NodeId>,
+    /// A plan on its way to the catalog.
+    plan: Option<Plan>,
+    is_calm: bool,
+    broken: Option<Broken>,
+}
+
+pub(super) async fn run_seed(seed: u64, broken: Option<Broken>) -> Result<Storage, Breach> {
+    let mut chance = ChaCha8Rng::seed_from_u64(seed);
+    let mut world = Simulation {
+        region: Region::new(&asked(chance.random_range(1..=3))).await,
+        chance,
+        storage: Storage::default(),
+        agents: Vec::new(),
+        dead: BTreeSet::new(),
+        plan: None,
+        is_calm: false,
+        broken,
+    };
+    for _ in 0..FAULTY_TICKS {
+        world.tick().await?;
+        world.fault();
+        world.order().await;
+    }
+    world.is_calm = true;
+    world.heal();
+    for _ in 0..CALM_TICKS_MAX {
+        let rows = world.storage.rows;
+        world.tick().await?;
+        if world.is_right(rows).await {
+            return Ok(world.storage);
+        }
+    }
+    Err(Breach::Stuck(format!("{:?}", world.agents)))
+}
+
+impl Simulation {
+    fn mostly(&mut self) -> bool {
+        self.is_calm || self.chance.random_ratio(3, 4)
+    }
+
+    async fn tick(&mut self) -> Result<(), Breach> {
+        self.region.now = Some(UnixMillis(self.region.now.unwrap_or(NOW).0 + TICK_MS));
+        if self.mostly() {
+            self.control().await;
+        }
+        let cluster = self.region.cluster().await.record;
+        for (id, member) in &cluster.members {
+            if let Some(node) = &member.node
+                && !self
+                    .agents
+                    .iter()
+                    .any(|agent| agent.id == *id && agent.node == *node)
+            {
+                self.agents
+                    .push(Agent::new(id, node, &cluster, self.broken));
+            }
+        }
+        for index in 0..self.agents.len() {
+            self.drive(index, &cluster).await?;
+        }
+        let endpoint = self.region.endpoint("rds-cluster:c").unwrap();
+        let opener = self
+            .storage
+            .opened
+            .get(&endpoint.epoch)
+            .map(|id| address_of(id));
+        if endpoint
+            .targets
+            .iter()
+            .any(|target| Some(*target) != opener)
+        {
+            return Err(Breach::Misled);
+        }
+        Ok(())
+    }
+
+    async fn control(&mut self) {
+        if self.plan.is_none() {
+            self.plan = self.region.plan().await;
+        }
+        if self.mostly()
+            && let Some(plan) = self.plan.take()
+        {
+            let committed = self.region.catalog.commit(plan.txn).await;
+            assert!(
+                matches!(committed, Ok(_) | Err(CatalogError::Conflict { .. })),
+                "{committed:?}"
+            );
+        }
+    }
+
+    async fn drive(&mut self, index: usize, cluster: &Cluster) -> Result<(), Breach> {
+        let [hears, looks, works, is_lucky] = [(); 4].map(|()| self.mostly());
+        let agent = &mut self.agents[index];
+        if self.dead.contains(&agent.node) {
+            return Ok(());
+        }
+        let is_heard = !self.region.away.contains_key(&agent.node);
+        if hears && is_heard {
+            agent.view.clone_from(cluster);
+        }
+        if looks {
+            agent.step(&self.region, &mut self.storage, is_lucky).await;
+        }
+        if works {
+            agent.work(&mut self.storage, self.dead.len() < 2)?;
+        }
+        if is_heard && agent.is_placed_in(cluster) {
+            self.region.gave_up.remove(&agent.id);
+            self.region
+                .gave_up
+                .extend(agent.gave_up.map(|epoch| (agent.id.clone(), epoch)));
+        }
+        Ok(())
+    }
+
+    fn heal(&mut self) {
+        self.dead.clear();
+        self.region.away.clear();
+    }
+
+    fn fault(&mut self) {
+        let hit = node(NODES[self.chance.random_range(0..NODES.len())]);
+        let away_for = Duration::from_millis(self.chance.random_range(0..REPLACE_AFTER_MS * 3 / 2));
+        let agents = self.agents.iter_mut().filter(|agent| agent.node == hit);
+        match self.chance.random_range(0..50) {
+            0 => agents.for_each(Agent::crash_engine),
+            1 => agents
+                .filter(|agent| agent.mount != MountFacts::None)
+                .for_each(|agent| agent.mount = MountFacts::Ended),
+            // Its host is replaced before the leader notices.
+            2 => agents.for_each(|agent| {
+                agent.opened = None;
+                agent.kill();
+            }),
+            3 => {
+                agents.for_each(Agent::kill);
+                self.dead.insert(hit.clone());
+                self.region.away.insert(hit, away_for);
+            }
+            4 | 5 => drop(self.region.away.insert(hit, away_for)),
+            6..=9 => self.heal(),
+            _ => {}
+        }
+    }
+
+    async fn order(&mut self) {
+        if !self.chance.random_ratio(1, 10) {
+            return;
+        }
+        let (kind, id) = (
+            self.chance.random_range(0..8),
+            format!("m{}", self.chance.random_range(1..=3)),
+        );
+        let order =
+            |cluster: &mut Cluster| match (cluster.status, cluster.members.get_mut(&id), kind) {
+                (ClusterStatus::Stopped, ..) => desire(
+                    cluster,
+                    Desired::Running,
+                    ClusterStatus::Starting,
+                    Status::Starting,
+                ),
+                (ClusterStatus::Available, _, 0) => desire(
+                    cluster,
+                    Desired::Stopped,
+                    ClusterStatus::Stopping,
+                    Status::Stopping,
+                ),
+                (ClusterStatus::Available, None, _) => {
+                    cluster.members.extend(asked(3).members.remove_entry(&id))
+                }
+                (ClusterStatus::Available, Some(member), 1) => {
+                    (member.desired, member.status) = (MemberDesired::Deleted, Status::Deleting)
+                }
+                (ClusterStatus::Available, Some(member), 2 | 3) => {
+                    member.order = Some(MemberOrder::Reboot)
+                }
+                (ClusterStatus::Available, ..) => {
+                    cluster.order = Some(ClusterOrder::Failover {
+                        to: Some(id.clone()),
+                    });
+                    cluster.status = ClusterStatus::FailingOver;
+                }
+                _ => {}
+            };
+        self.region.change(order).await;
+    }
+
+    /// Whether exactly the wanted engines run, and the writer has taken a write.
+    async fn is_right(&self, rows_before: u64) -> bool {
+        let cluster = self.region.cluster().await.record;
+        let runs = cluster.desired == Desired::Running;
+        let is_as_wanted = |agent: &Agent| {
+            (agent.engine != EngineFacts::Down) == (runs && agent.is_placed_in(&cluster))
+        };
+        let is_shown = match cluster.status {
+            ClusterStatus::Stopped => true,
+            ClusterStatus::Available => cluster.members.values().all(|member| {
+                cluster.runs(member)
+                    && member.status == Status::Available
+                    && self.storage.rows > rows_before
+            }),
+            _ => false,
+        };
+        is_shown && self.agents.iter().all(is_as_wanted)
+    }
+}
