@@ -224,3 +224,11 @@ def test_the_drill_passes_on_a_region_of_its_own(make_region, engine):
     """README's third step."""
     verdict = drilled(make_region, "multi-az", "--engine", engine, "--clients", "4", "--seconds", "2")
     assert verdict["lost"] == 0 and verdict["acknowledged"] > 0
+
+
+@pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+@pytest.mark.parametrize("engine", ["postgres", "mysql"])
+def test_the_aurora_drill_fails_a_cluster_over(make_region, engine):
+    verdict = drilled(make_region, "aurora", "--engine", engine, "--clients", "4", "--seconds", "1")
+    assert verdict["lost"] == 0 and verdict["acknowledged"] > 0
+    assert any("cross AZ failover" in line for _, line in verdict["timeline"])

@@ -18,6 +18,8 @@ pub(crate) struct DrillArgs {
 pub(crate) enum DrillCommand {
     /// Kill the zone of a Multi-AZ primary while clients write
     MultiAz(MultiAzArgs),
+    /// Kill the zone of an Aurora cluster's writer while clients write
+    Aurora(MultiAzArgs),
     /// Kill the zone that leads a DynamoDB table while clients read and write it
     #[command(name = "dynamodb")]
     DynamoDb(DynamoDbDrillArgs),
@@ -99,7 +101,7 @@ impl std::str::FromStr for FaultOrNone {
     }
 }
 
-/// Options of `drill multi-az`.
+/// Options of `drill multi-az` and `drill aurora`.
 #[derive(Debug, Args)]
 pub(crate) struct MultiAzArgs {
     #[command(flatten)]
@@ -110,7 +112,7 @@ pub(crate) struct MultiAzArgs {
     /// How many clients write
     #[arg(long, value_name = "N", default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
     pub(crate) clients: u32,
-    /// The instance's engine: postgres, mysql or mariadb
+    /// The engine: postgres, mysql or mariadb
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub(crate) engine: quorate_drills::DrillEngine,
     /// The fault to inject at the primary: kill-zone, kill-node, kill-engine, pause-zone or pause-node

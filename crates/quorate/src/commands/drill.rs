@@ -9,15 +9,15 @@ use rand::Rng;
 use serde::Serialize;
 
 use quorate_drills::{
-    CalmVerdict, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN, GlobalDrill,
-    GlobalVerdict, MultiAzDrill, RegionVerdict, WorkloadConfig, run_calm, run_dynamodb, run_global,
-    run_lost_region, run_multi_az,
+    CalmVerdict, DrillRegion, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN,
+    GlobalDrill, GlobalVerdict, MultiAzDrill, RegionVerdict, WorkloadConfig, run_calm,
+    run_dynamodb, run_global, run_lost_region, run_multi_az,
 };
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 use quorate_live::drill::{
-    LiveGlobalTable, LiveRegion, LiveRegions, LiveResources, LiveTable, Noise, OwnRegion,
-    ZoneFaults,
+    LiveCluster, LiveGlobalTable, LiveRegion, LiveRegions, LiveResources, LiveTable, Noise,
+    OwnRegion, ZoneFaults,
 };
 
 use crate::cli::{
@@ -31,11 +31,8 @@ const OWN_REGIONS: &[&str] = &["us-east-1", "eu-west-1"];
 /// Runs a drill. Its exit status: 0 when every promise was kept, 1 when one was not, 2 when it could not be run.
 pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     match args.command {
-        DrillCommand::MultiAz(args) => {
-            let run = async |layout: Layout| multi_az(&layout, &args).await;
-            let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
-            show(verdict, DrillVerdict::exit_status, args.json)
-        }
+        DrillCommand::MultiAz(args) => failover(&args, |region| region).await,
+        DrillCommand::Aurora(args) => failover(&args, LiveCluster).await,
         DrillCommand::Global(args) => {
             let run = async |layout: Layout| global(&layout, &args).await;
             let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
@@ -105,11 +102,11 @@ fn teller(json: bool) -> impl Fn(u64, &str) + Send + Sync {
     }
 }
 
-async fn multi_az(layout: &Layout, args: &MultiAzArgs) -> anyhow::Result<DrillVerdict> {
-    let region = LiveRegion::open(layout, &Config::load(args.config.as_deref())?, args.engine)?;
-    let faults = ZoneFaults {
-        layout: layout.clone(),
-    };
+/// Drills the instance or the cluster that `subject` makes in a region.
+async fn failover<R: DrillRegion>(
+    args: &MultiAzArgs,
+    subject: fn(LiveRegion) -> R,
+) -> anyhow::Result<ExitCode> {
     let drill = MultiAzDrill {
         fault: args.fault,
         workload: WorkloadConfig {
@@ -120,7 +117,19 @@ async fn multi_az(layout: &Layout, args: &MultiAzArgs) -> anyhow::Result<DrillVe
         away: Duration::from_secs(args.seconds),
         ..MultiAzDrill::default()
     };
-    run_multi_az(&region, &faults, &drill, &teller(args.json)).await
+    let run = async |layout: Layout| {
+        let region =
+            LiveRegion::open(&layout, &Config::load(args.config.as_deref())?, args.engine)?;
+        run_multi_az(
+            &subject(region),
+            &ZoneFaults { layout },
+            &drill,
+            &teller(args.json),
+        )
+        .await
+    };
+    let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
+    show(verdict, DrillVerdict::exit_status, args.json)
 }
 
 async fn calm(layout: &Layout, args: &CalmArgs) -> anyhow::Result<CalmVerdict> {

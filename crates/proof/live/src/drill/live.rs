@@ -31,7 +31,7 @@ pub struct LiveRegion {
     region: GatewayRegion,
     api: ApiClient,
     id: String,
-    engine: DrillEngine,
+    pub(super) engine: DrillEngine,
     password: String,
     endpoint_address: IpAddr,
 }
@@ -106,7 +106,11 @@ impl LiveRegion {
 
     /// Asks for an Aurora cluster whose members are called `ID-1`, `ID-2` and so on.
     pub(crate) async fn create_cluster(&self, id: &str, members: u32) -> anyhow::Result<()> {
-        let cluster = [("DBClusterIdentifier", id), ("Engine", "aurora-postgresql")];
+        let engine = match self.engine {
+            DrillEngine::Postgres => "aurora-postgresql",
+            DrillEngine::Mysql | DrillEngine::Mariadb => "aurora-mysql",
+        };
+        let cluster = [("DBClusterIdentifier", id), ("Engine", engine)];
         let database = [
             ("MasterUsername", MASTER),
             ("MasterUserPassword", &self.password),

@@ -2,6 +2,7 @@
 //! socket.
 
 mod calm;
+mod cluster;
 mod faults;
 mod global;
 mod live;
@@ -12,6 +13,7 @@ mod table;
 mod table_ledger;
 
 pub use calm::LiveResources;
+pub use cluster::LiveCluster;
 pub use faults::ZoneFaults;
 pub use global::LiveGlobalTable;
 pub use live::LiveRegion;
