@@ -17,7 +17,7 @@ PACKAGES := $(TARGET)/packages
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-aurora simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -131,6 +131,9 @@ else
 		every_promise -- --nocapture
 endif
 
+simulate-aurora: ## Aurora's controller and members in simulated time, by seed (SEEDS=1000 FROM=1).
+	SEEDS=$(or $(SEEDS),1000) FROM=$(or $(FROM),1) cargo test --package quorate-aurora every_promise -- --nocapture
+
 simulate-global: ## Global tables of both modes in simulated time, by seed (SEEDS=10000 FROM=1).
 	SEEDS=$(or $(SEEDS),10000) FROM=$(or $(FROM),1) cargo test --profile dist --package quorate-global-simulator \
 		every_promise -- --nocapture
@@ -148,8 +151,8 @@ released: build roots $(VENV)/ready ## The releases' own tests, against this pro
 soak: ## Kill all nodes at random moments, twenty times: nothing acknowledged is lost.
 	QUORATE_SOAK_ROUNDS=20 $(MAKE) integration PYTEST_ARGS="-k all_nodes_killed_at_random_moments"
 
-soak-aurora: ## Kill all nodes at random moments and start four of six, then three: twenty times with each engine (ROUNDS=20).
-	QUORATE_AURORA_ROUNDS=$(or $(ROUNDS),20) $(MAKE) integration PYTEST_ARGS="-s -k rounds_of_killing_all_nodes"
+soak-aurora: ## Kill all nodes at random moments and start four of six, then three; cut the power: twenty times with each engine (ROUNDS=20).
+	QUORATE_AURORA_ROUNDS=$(or $(ROUNDS),20) $(MAKE) integration PYTEST_ARGS="-s -k 'rounds_of_killing_all_nodes or rounds_of_power_cuts'"
 
 soak-region: install $(VENV)/ready ## Break hosts, disks, links and engines of a region with everything in it, two at a time (FAULTS=1000 SEED=7; as root).
 	cargo build --profile dist --package quorate

@@ -179,6 +179,12 @@ def test_a_replication_slot_survives_because_the_reader_restarts(clusters, write
     ask_as_admin(writer, "select pg_drop_replication_slot('kept')")
 
 
+def test_a_busy_writer_checkpoints_long_before_its_timeout(writer):
+    start = writer.one("select pg_current_wal_lsn()::text")
+    writer.ask(FILL.format(t=TABLES[0], k=0))
+    writer.wait(f"select redo_lsn > '{start}'::pg_lsn + 1e6 from pg_control_checkpoint()", True, 45)
+
+
 def test_temporary_files_stay_out_of_the_volume(clusters, writer):
     with writer.connect() as session:
         session.execute("set work_mem = 64; declare held cursor with hold for select generate_series(1, 200000)")
