@@ -18,7 +18,7 @@ from . import cluster, meter
 from .loads import Pgbench, Sysbench
 from .side import BACK_S, Side
 
-USUAL = ("pair", "steady", "reader", "failover", "lone")
+USUAL = ("pair", "steady", "bulk", "reader", "failover", "lone")
 CLUSTERS = {"postgres": aurora.Clusters, "mariadb": mysql.MysqlClusters, "mysql": mysql.OwnMysqlClusters}
 
 
@@ -53,10 +53,14 @@ def measure_cluster(args: argparse.Namespace, region: Any, clusters: Any) -> Non
     )
     with cluster.watching_reader(side, clusters):
         side.fill()
+    carried = region.json("volume", "show", name)["log"]["payload_bytes"]
+    side.note("one copy of its records", f"{carried / 1e6:.0f} MB")
     if "steady" in args.parts:
         with cluster.watching_reader(side, clusters):
             side.steady()
     cluster.size(side)
+    if "bulk" in args.parts:
+        side.steady_after_bulk()
     if "reader" in args.parts:
         cluster.new_reader(side, clusters)
     if "readers" in args.parts:
@@ -64,10 +68,14 @@ def measure_cluster(args: argparse.Namespace, region: Any, clusters: Any) -> Non
     if "failover" in args.parts:
         side.failover()
         clusters.wait_running(name, BACK_S)
+    if "repair" in args.parts:
+        cluster.repair(side, clusters)
     if "lone" in args.parts:
         cluster.lone_writer(side, clusters)
     if "copies" in args.parts:
         cluster.copies(side, clusters)
+    if "drop" in args.parts:
+        cluster.drop(side)
 
 
 def main() -> None:
@@ -76,7 +84,7 @@ def main() -> None:
     parser.add_argument("--mb", type=int, default=750, help="of data")
     parser.add_argument("--seconds", type=int, default=70, help="of a steady load: longer than a checkpoint")
     parser.add_argument("--sync-us", type=int, default=0, help="the least that a durable write takes; as root")
-    parser.add_argument("--parts", nargs="*", choices=(*USUAL, "readers", "copies"), default=USUAL)
+    parser.add_argument("--parts", nargs="*", choices=(*USUAL, "readers", "copies", "repair", "drop"), default=USUAL)
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("told to end"))
     with (

@@ -1,5 +1,6 @@
 """The measurements that only a cluster has."""
 
+import shutil
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -8,12 +9,16 @@ from contextlib import contextmanager
 from typing import Any
 
 from harness import poll  # type: ignore[import-not-found]
+from harness.region import CommandFailed  # type: ignore[import-not-found]
 
 from . import meter
 from .side import BACK_S, Side
 
 NAME = "work"
 READERS_MAX = 15
+REPAIR_S = 3600
+# A checkpoint, a move of the readers, and a round of coalescing.
+SPACE_AFTER_S = 150
 
 
 @contextmanager
@@ -57,10 +62,10 @@ def timed(side: Side, what: str, work: Callable[[], object]) -> None:
     side.note(what, f"{time.monotonic() - began:.1f} s")
 
 
-def size(side: Side) -> None:
+def size(side: Side, when: str = "") -> None:
     for folder in ("log", "page-files", "pages"):
         found = list(side.region.data.glob(f"regions/*/nodes/*/segments/{folder}"))
-        side.note(f"segments/{folder} of a zone", f"{meter.kept_mb(*found) / 3:.0f} MB")
+        side.note(f"segments/{folder} of a zone{when}", f"{meter.kept_mb(*found) / 3:.0f} MB")
     side.note("memory", f"mount {meter.largest_mb('volume-mount'):.0f} MB, node {meter.largest_mb('node'):.0f} MB")
 
 
@@ -95,6 +100,7 @@ def copies(side: Side, clusters: Any) -> None:
         waiter.wait(DBClusterSnapshotIdentifier="snapshot", WaiterConfig={"Delay": 1, "MaxAttempts": 3600})
 
     timed(side, "a clone", clone)
+    clusters.delete("clone")
     timed(side, "a snapshot", snapshot)
 
 
@@ -104,6 +110,36 @@ def many_readers(side: Side, clusters: Any) -> None:
         clusters.add(NAME, name)
     side.steady(f"8 clients, {READERS_MAX} readers")
     remove(clusters, added)
+
+
+def repair(side: Side, clusters: Any) -> None:
+    """A node comes back without its segments."""
+    region = side.region
+
+    def segments() -> list[dict[str, Any]]:
+        groups = region.json("volume", "show", NAME)["groups"]
+        return [{**segment, "group": index} for index, group in enumerate(groups) for segment in group["segments"]]
+
+    busy = {clusters.zone(member) for member in (clusters.writer(NAME), *clusters.readers(NAME))}
+    node = next(segment["node"] for segment in segments() if segment["zone"] not in busy)
+    lost = {(segment["group"], segment["copy"]) for segment in segments() if segment["node"] == node}
+    region.kill_node(node)
+    shutil.rmtree(region.node_folder(node) / "segments")
+
+    def is_repaired() -> bool:
+        return all(found["health"] == "sound" and (found["group"], found["copy"]) not in lost for found in segments())
+
+    def come_back() -> None:
+        region.start_node(node)
+        poll.until(is_repaired, REPAIR_S, "the segments are replaced", pause=1, quiet=(CommandFailed,))
+
+    timed(side, f"the repair of a node's {len(lost)} segments", come_back)
+
+
+def drop(side: Side) -> None:
+    side.load.drop()
+    time.sleep(SPACE_AFTER_S)
+    size(side, f", {SPACE_AFTER_S} s after DROP")
 
 
 def lone_writer(side: Side, clusters: Any) -> None:

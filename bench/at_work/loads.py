@@ -20,6 +20,9 @@ class Pgbench:
     def fill(self) -> None:
         subprocess.run(["pgbench", "-iqs", str(self.scale)], env=self.environment, capture_output=True, check=True)
 
+    def drop(self) -> None:
+        subprocess.run(["pgbench", "-iId"], env=self.environment, capture_output=True, check=True)
+
     def run(self, seconds: int) -> tuple[float, float]:
         """Transactions a second, and the p99 in milliseconds."""
         with tempfile.TemporaryDirectory() as folder:
@@ -41,6 +44,9 @@ class Sysbench:
 
     def fill(self) -> None:
         self.call("prepare")
+
+    def drop(self) -> None:
+        self.call("cleanup")
 
     def run(self, seconds: int) -> tuple[float, float]:
         """Transactions a second, and the p99 in milliseconds."""

@@ -7,7 +7,7 @@ from collections import Counter
 from pathlib import Path
 
 QUIET_WITHIN_S, QUIET_FOR_S, QUIET_MB = 240, 4, 8
-PARTS = ("volume-mount", "node", "postgres", "mariadbd", "mysqld")
+PARTS = ("volume-mount", "node", "postgres", "walsender", "mariadbd", "mysqld")
 
 
 def written_mb(folder: Path) -> float:
@@ -42,6 +42,8 @@ def processes() -> list[tuple[str, list[str]]]:
             words = (process / "cmdline").read_text().split("\0")
         except (FileNotFoundError, ProcessLookupError):
             continue
+        if "walsender" in words[0]:
+            name = "walsender"
         found += [(part, fields.split()) for part in PARTS if part in (name, *words[1:2])]
     return found
 

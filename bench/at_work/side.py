@@ -15,6 +15,7 @@ from . import meter
 from .loads import Pgbench, Sysbench
 
 BACK_S = 400
+AFTER_BULK_S = 15
 
 
 @dataclass
@@ -38,6 +39,13 @@ class Side:
         meter.settle(folder)
         self.note("bulk load", f"{took:.1f} s; {meter.written_mb(folder) - written:.0f} MB to the disk")
         self.note("its processor time, ms", str(dict(meter.processor_ms() - used)))
+
+    def steady_after_bulk(self) -> None:
+        """The load while the storage still works on a bulk load."""
+        self.load.drop()
+        self.load.fill()
+        rate, p99 = self.load.run(AFTER_BULK_S)
+        self.note(f"8 clients, the {AFTER_BULK_S} s after a bulk load", f"{rate:.0f} tps; p99 {p99:.1f} ms")
 
     def steady(self, what: str = "8 clients") -> None:
         written, used = meter.written_mb(self.region.folder), meter.processor_ms()
