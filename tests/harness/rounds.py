@@ -216,6 +216,9 @@ def seed():
 
 def kill_all_nodes(region):
     pids = [row["pid"] for row in region.zones() if row["pid"]]
+    # Otherwise the last ones may notice the first deaths, and promote the reader.
+    for pid in pids:
+        processes.send(pid, signal.SIGSTOP)
     for pid in pids:
         processes.send(pid, signal.SIGKILL)
     for pid in pids:
