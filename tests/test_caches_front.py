@@ -9,6 +9,7 @@ from botocore.awsrequest import AWSRequest
 from pymemcache.client.base import Client as MemcachedClient
 
 from harness import roots
+from harness.access import User, allow, arn
 from harness.aws import error_of
 from harness.caches import TOKEN, Caches, connect, primary_of
 from harness.poll import until
@@ -84,9 +85,9 @@ def test_a_client_is_killed_by_its_id_and_not_by_the_shared_address(caches):
     caches.delete_group("kills", wait=False)
 
 
-def token(caches, group, user, seconds=900):
+def token(caches, group, user, seconds=900, api=None):
     request = AWSRequest("GET", f"https://{group}/", params={"Action": "connect", "User": user})
-    caches.api._request_signer.sign("connect", request, signing_type="presign-url", expires_in=seconds)
+    (api or caches.api)._request_signer.sign("connect", request, signing_type="presign-url", expires_in=seconds)
     return request.prepare().url.removeprefix("https://")
 
 
@@ -108,6 +109,14 @@ def test_a_user_that_logs_in_by_iam_joins_a_running_group(caches):
     for bad in (token(caches, "other", "ann"), token(caches, "iam", "bob"), good[:-1], TOKEN):
         with pytest.raises((redis.AuthenticationError, redis.ResponseError)):
             client_of(group, username="ann", password=bad, **tls(caches)).ping()
+
+    both = [arn("elasticache", "replicationgroup:iam"), arn("elasticache", "user:ann")]
+    users = [User(caches.region, allow("elasticache:Connect", resources)) for resources in (*both, both)]
+    *halves, whole = (token(caches, "iam", "ann", api=user.temporary()("elasticache")) for user in users)
+    assert takes(group, username="ann", password=whole, **tls(caches))
+    for half in halves:
+        with pytest.raises((redis.AuthenticationError, redis.ResponseError)):
+            client_of(group, username="ann", password=half, **tls(caches)).ping()
 
     api.test_failover(ReplicationGroupId="iam", NodeGroupId="0001")
     group = caches.wait_group("iam")

@@ -12,13 +12,11 @@ from playwright.sync_api import expect
 from harness import faults
 from harness.aws import Rds, client
 from harness.browser import WAIT_MS, chromium, link, tab
+from harness.console import MARKUP, create, delete, go, panel, press, submit, task
 from harness.items import make_table
 from harness.poll import until
 
 EAST, WEST = "us-east-1", "eu-west-1"
-MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>'
-
-expect.set_options(timeout=WAIT_MS)
 
 
 @pytest.fixture(scope="module")
@@ -42,29 +40,8 @@ def page(browser, whole):
         yield page
 
 
-def press(within, name):
-    within.get_by_role("button", name=name, exact=True).click()
-
-
 def card(page, name, region=EAST):
     return page.get_by_role("region", name=region).get_by_role("article", name=name, exact=True)
-
-
-def create(page, kind, action, **values):
-    press(page, "Create")
-    page.get_by_label("Kind").select_option(kind)
-    for name, value in values.items():
-        page.get_by_label(name, exact=True).fill(value)
-    press(page, action)
-    expect(page.get_by_role("dialog")).to_have_count(0)
-
-
-def delete(page, name, action):
-    press(page, f"Details of {name}")
-    press(page, "Delete…")
-    page.get_by_label("Type the name").fill(name)
-    press(page, action)
-    expect(card(page, name)).to_have_count(0)
 
 
 def arrow(within, text):
@@ -72,18 +49,15 @@ def arrow(within, text):
 
 
 def test_an_instance_is_created_and_its_failover_is_seen(page, region):
-    create(page, "RDS: DB instance", "CreateDBInstance", DBInstanceIdentifier="orders")
+    create(page, "RDS: DB instance", "orders")
     orders = card(page, "orders")
     expect(orders).to_contain_text("available")
     old, new = faults.wait_in_sync(region, "orders")
     expect(arrow(orders, f"From {old} to {new}: synchronous")).to_be_visible()
-    create(
-        page,
-        "RDS: read replica",
-        "CreateDBInstanceReadReplica",
-        DBInstanceIdentifier="copy",
-        SourceDBInstanceIdentifier="orders",
-    )
+    press(page, "Details of orders")
+    go(page, "Change")
+    task(page, "Add a read replica: orders", {"Name": "copy"})
+    go(page, "Picture")
     expect(arrow(orders, f"From {old} .*: asynchronous · lag")).to_be_visible()
 
     press(page, f"Pause {old}")
@@ -99,12 +73,14 @@ def test_an_instance_is_created_and_its_failover_is_seen(page, region):
 
     Rds(region).wait_available("orders")
     press(page, "Details of orders")
-    expect(page.get_by_role("dialog")).to_contain_text("SecondaryAvailabilityZone")
-    press(page, "Fail over (RebootDBInstance, ForceFailover)")
+    expect(panel(page, "Settings")).to_contain_text("SecondaryAvailabilityZone")
+    go(page, "Change")
+    task(page, "Fail over: orders")
+    go(page, "Picture")
     expect(arrow(orders, f"From {old} to {new}: synchronous")).to_be_visible()
 
-    press(page, "Details of orders")
-    press(page, "Logs")
+    page.get_by_role("link", name="Logs").click()
+    page.get_by_label("Node or resource").select_option("orders")
     expect(page.get_by_role("main")).to_contain_text("ready to accept connections")
     page.get_by_role("link", name="Events").click()
     expect(page.get_by_role("table")).to_contain_text("failover")
@@ -112,10 +88,8 @@ def test_an_instance_is_created_and_its_failover_is_seen(page, region):
     storage = page.get_by_role("region", name="Free storage")
     expect(storage.get_by_role("img")).to_be_visible()
     expect(storage).to_contain_text(re.compile(r"orders .*GiB"))
-    page.get_by_role("link", name="Picture").click()
-    delete(page, "copy", "DeleteDBInstance")
-    expect(orders).not_to_contain_text("copy")
-    delete(page, "orders", "DeleteDBInstance")
+    delete(page, "copy")
+    delete(page, "orders")
     assert Rds(region).api.describe_db_instances()["DBInstances"] == []
 
 
@@ -130,8 +104,8 @@ def test_a_drill_is_started_and_its_verdict_is_read(page):
 
 
 def test_caches_show_sentinels_and_the_ring(page):
-    create(page, "ElastiCache: Redis or Valkey", "CreateReplicationGroup", ReplicationGroupId="carts")
-    create(page, "ElastiCache: Memcached", "CreateCacheCluster", CacheClusterId="pages")
+    create(page, "ElastiCache: Redis or Valkey", "carts")
+    create(page, "ElastiCache: Memcached", "pages")
     carts, pages = card(page, "carts"), card(page, "pages")
     expect(arrow(carts, "asynchronous")).to_have_count(2)
     expect(carts.get_by_text("Sentinel")).to_have_count(3)
@@ -140,28 +114,28 @@ def test_caches_show_sentinels_and_the_ring(page):
     expect(pages).to_contain_text("2 of 3 nodes answer")
     press(page, f"Start {EAST}c")
     expect(pages).to_contain_text("3 of 3 nodes answer")
-    delete(page, "carts", "DeleteReplicationGroup")
-    delete(page, "pages", "DeleteCacheCluster")
+    delete(page, "carts")
+    delete(page, "pages")
 
 
 @pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="needs /dev/fuse")
 def test_a_cluster_shows_its_six_segments_and_its_log(page, region):
-    create(page, "Aurora: DB cluster with a writer and a reader", "CreateDBCluster", DBClusterIdentifier="shop")
+    create(page, "Aurora: DB cluster", "shop")
     shop = card(page, "shop")
     expect(shop.get_by_role("progressbar")).to_have_count(6)
     region.run("wait", within=200)
     expect(arrow(shop, "reads the log")).to_be_visible()
     expect(shop).to_contain_text(re.compile(r"Log acknowledged up to LSN [\d,]+"))
-    expect(shop).to_contain_text("6 of 6 segments sound")
+    expect(shop).to_contain_text("6 of 6 segments healthy")
     region.zone("kill", f"{EAST}c")
-    expect(shop).to_contain_text("4 of 6 segments sound")
+    expect(shop).to_contain_text("4 of 6 segments healthy")
     region.zone("start", f"{EAST}c")
     region.run("wait", within=200)
-    delete(page, "shop", "DeleteDBCluster")
+    delete(page, "shop")
 
 
 def test_items_are_queried_and_edited_and_stay_text(page, region):
-    create(page, "DynamoDB: table", "CreateTable", TableName="notes", **{"RANGE AttributeName": "day"})
+    create(page, "DynamoDB: table", "notes", {"Sort key": "day"})
     expect(arrow(card(page, "notes"), "Raft")).to_have_count(2)
     expect(card(page, "notes")).to_contain_text("ACTIVE")
     items = client(region, "dynamodb")
@@ -175,18 +149,23 @@ def test_items_are_queried_and_edited_and_stay_text(page, region):
     expect(page.get_by_role("cell", name=MARKUP, exact=True)).to_have_count(5)
     page.get_by_label("Partition key").fill(MARKUP)
     page.get_by_label("Sort key").fill("07")
+    page.get_by_label("Condition").select_option("between")
+    page.get_by_label("Up to").fill("09")
     press(page, "Search")
-    expect(page.get_by_text("Query: 1 items")).to_be_visible()
+    expect(page.get_by_text("Query: 3 items")).to_be_visible()
+    page.get_by_label("Condition").select_option("=")
+    press(page, "Search")
+    expect(page.get_by_text("Query: 1 item")).to_be_visible()
     press(page, f"Edit {MARKUP} 07")
     editor = page.get_by_role("dialog", name="Edit item")
     item = json.loads(editor.get_by_role("textbox").input_value())
     for wrong, said in [("{", "JSON"), (json.dumps({**item, "day": {"S": "08"}}), "ConditionalCheckFailed")]:
         editor.get_by_role("textbox").fill(wrong)
-        press(editor, "PutItem")
+        press(editor, "Save")
         expect(editor.get_by_role("alert")).to_contain_text(said)
     item["done"] = {"BOOL": True}
     editor.get_by_role("textbox").fill(json.dumps(item))
-    press(editor, "PutItem")
+    press(editor, "Save")
     expect(page.get_by_role("columnheader", name="done")).to_be_visible()
     key = {"id": {"S": MARKUP}, "day": {"S": "07"}}
     assert items.get_item(TableName="notes", Key=key, ConsistentRead=True)["Item"] == item
@@ -197,7 +176,9 @@ def test_items_are_queried_and_edited_and_stay_text(page, region):
 def test_the_link_of_a_global_table_is_cut_delayed_and_restored(page, region):
     items = client(region, "dynamodb")
     make_table(items, "scores")
-    create(page, "DynamoDB: replica of a global table", "UpdateTable", TableName="scores")
+    go(page, "Resources", "scores", "Change")
+    task(page, "Add a replica: scores")
+    go(page, "Picture")
     expect(card(page, "scores", WEST)).to_contain_text("ACTIVE")
     way = page.get_by_role("group", name=f"{WEST} ↔ {EAST}")
     press(way, "Cut")
@@ -235,16 +216,11 @@ def test_a_resource_that_has_just_gone_gives_the_services_sentence(page, region)
     items = client(region, "dynamodb")
     make_table(items, "brief")
     press(page, "Details of brief")
-    press(page, "Delete…")
-    dialog = page.get_by_role("dialog", name="Delete brief")
-    dialog.get_by_label("Type the name").fill("other")
-    press(dialog, "DeleteTable")
-    expect(dialog.get_by_role("alert")).to_contain_text("Nothing was deleted")
+    press(page, "Delete: brief")
+    assert "Nothing was deleted" in submit(page, {"Type brief to confirm": "other"})
     items.delete_table(TableName="brief")
     until(lambda: "brief" not in items.list_tables()["TableNames"], 30, "the table is gone")
-    dialog.get_by_label("Type the name").fill("brief")
-    press(dialog, "DeleteTable")
-    expect(dialog.get_by_role("alert")).to_contain_text("not found")
+    assert "not found" in submit(page, {"Type brief to confirm": "brief"})
 
 
 def test_a_link_works_once_and_a_page_without_a_session_says_what_to_run(browser, region):
@@ -290,5 +266,8 @@ def test_a_region_without_a_quorum_says_so_and_is_started_from_the_page(page):
         press(page, f"Kill {WEST}{zone}")
     west = page.get_by_role("region", name=WEST)
     expect(west).to_contain_text("no quorum")
+    go(page, "Resources")
+    expect(page.get_by_role("main")).to_contain_text("may be out of date")
+    go(page, "Picture")
     press(page, f"Start {WEST}a")
     expect(west).not_to_contain_text("no quorum")

@@ -13,7 +13,7 @@ from harness.browser import ask, session
 from harness.poll import until
 from harness.region import BINARY
 
-CALLS = ["watch", "aws", "act", "logs", "metric"]
+CALLS = ["watch", "aws", "act", "backups", "logs", "metric"]
 KILL = {"on": "zone", "zone": "us-east-1a", "verb": "kill"}
 
 
@@ -80,8 +80,9 @@ def test_every_plotted_metric_is_on_the_metrics_page(region):
     plotted = answer["message"].partition("plots ")[2].rstrip(".").split(", ")
     page = ask(region, "/metrics", b"", method="GET")[2]
     script = ask(region, "/console/plots.js", b"", method="GET")[2]
-    assert len(plotted) == script.count('"quorate_') > 0
-    assert [name for name in plotted if f"# TYPE {name} " not in page or name not in script] == []
+    own = [name for name in plotted if name.startswith("quorate_")]
+    assert len(own) == script.count('"quorate_') > 0 and all(name in script for name in plotted)
+    assert [name for name in (*own, "quorate_cloudwatch_last_average_value") if f"# TYPE {name} " not in page] == []
 
 
 def test_the_browser_gets_a_private_file_and_no_ticket_in_its_arguments(region):

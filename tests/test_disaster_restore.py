@@ -166,7 +166,8 @@ def test_a_restore_that_cannot_work_says_why_and_changes_nothing(site):
         refused = site.run("restore", "--key", key, "--archive", archive, check=False)
         assert refused.returncode == 1 and why in refused.stderr
         assert not site.data.exists() and files_below(site.archive) == files
-    assert "damaged backups: 1" in site.run("backups", "--archive", "archive", "--verify", check=False).stderr
+    verify = ("backups", "--archive", "archive", "--key", "archive.key", "--verify")
+    assert "damaged backups: 1" in site.run(*verify, check=False).stderr
     newest = histories(site)[0]["written_at"]
     flip(max(site.archive.glob("catalog/*/*/*.data/*")), 20)
     assert histories(site)[0]["written_at"] < newest
@@ -237,6 +238,7 @@ def test_another_region_fetches_single_backups_without_the_key(site, make_region
     other = make_region()
     other.start()
     site.archive.rename(other.folder / "other-archive")
+    shutil.copy(site.data / "archive.key", other.folder / "other.key")
     runbooks.follow(other, "One backup from another archive")
     for resource in ("shop", "books", "carts"):
         other.run("backups", "--archive", "other-archive", "--fetch", f"{resource}/nightly")

@@ -16,7 +16,7 @@ from harness.files import files_below
 from harness.poll import holds, until
 
 NODE = "us-east-1b-1"
-NEEDLES = {"raft": b"orders", "dynamodb/log/log": b"needle-9"}
+LOGS = ("raft", "dynamodb/log/log")
 HARMS = {"flip": flip, "cut": os.truncate, "remove": lambda path, _: path.unlink()}
 SEED = int(os.environ.get("SEED", "38"))
 
@@ -37,14 +37,17 @@ def head(path):
 
 def rot(region, node, store):
     (journal,) = (region.node_folder(node) / store).glob("*.jnl")
-    flip(journal, head(journal).index(NEEDLES[store]))
+    # All values that one process seals begin with the same format byte and salt.
+    content = head(journal)
+    start = max(set(re.findall(rb"(?s)\xe5.{12}", content)), key=content.count)
+    flip(journal, content.index(start, len(content) // 2))
 
 
 def test_damaged_copies_are_set_aside_at_the_start_and_refilled(make_region):
     region = make_region()
     tables, items = with_items(region)
     region.kill_node(NODE)
-    for store in NEEDLES:
+    for store in LOGS:
         rot(region, NODE, store)
     region.start_node(NODE)
     until(lambda: warnings(region) == {NODE: ["set aside"]}, 30, "the node says so")

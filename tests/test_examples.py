@@ -4,9 +4,10 @@ import os
 import subprocess
 import sys
 
+import psycopg
 import pytest
 
-from harness.aws import client
+from harness.aws import PASSWORD, client
 from harness.poll import until
 from harness.region import ROOT
 
@@ -22,6 +23,7 @@ def python(region, *words):
         programs.mkdir()
         (programs / "quorate").symlink_to(region.binary)
     env = {**region.env(), "PATH": str(programs), "HOME": str(region.folder), "QUORATE_DATA": str(region.data)}
+    env["PGPASSWORD"] = PASSWORD
     command = [sys.executable, "-B", *words]
     return subprocess.run(command, cwd=EXAMPLES, env=env, capture_output=True, text=True, timeout=RUN_S, check=False)
 
@@ -55,3 +57,19 @@ def test_an_example_keeps_its_invariants_when_a_zone_dies(region, whole, name):
 def test_a_broken_invariant_ends_an_example_with_status_1(region):
     ran = python(region, "-c", "import outage; outage.check(False, 'sums agree')")
     assert (ran.returncode, ran.stderr) == (1, "BROKEN: sums agree\n")
+
+
+@NEEDS_FUSE
+def test_each_branch_starts_as_main_and_goes_its_own_way(region):
+    def ask(branch, sql):
+        ran = python(region, "branches.py", branch)
+        assert ran.returncode == 0, ran.stderr
+        with psycopg.connect(ran.stdout, password=PASSWORD) as session:
+            session.execute(sql)
+            return session.execute("select sum(n) from t").fetchone()[0]
+
+    assert ask("main", "create table t as select 1 as n") == 1
+    assert [ask("next", "insert into t values (10)"), ask("main", "insert into t values (2)")] == [11, 3]
+    for branch in ("next", "main"):
+        assert python(region, "branches.py", branch, "--delete").returncode == 0
+    until(lambda: not resources(region), 60, "the branches are gone")

@@ -165,7 +165,7 @@ def test_five_experiments_run_at_once_until_they_are_stopped(fis):
 
 def test_an_alarm_stops_an_experiment_and_keeps_the_next_from_starting(fis, region):
     alarms, arn = client(region, "cloudwatch"), put_alarm(region, "shop errors")
-    assert "does not evaluate" in alarms.describe_alarms(AlarmNamePrefix="shop")["MetricAlarms"][0]["StateReason"]
+    assert "Unchecked" in alarms.describe_alarms(AlarmNamePrefix="shop")["MetricAlarms"][0]["StateReason"]
     experiment = fis.start({"rest": wait("PT1H")}, stopConditions=stopped_by(arn))
     fis.wait_running(experiment, "rest")
     alarms.set_alarm_state(AlarmName="shop errors", StateValue="ALARM", StateReason="a test")
@@ -182,7 +182,7 @@ def test_an_alarm_stops_an_experiment_and_keeps_the_next_from_starting(fis, regi
     alarms.delete_alarms(AlarmNames=["shop errors"])
     gone = error_of(alarms.set_alarm_state, AlarmName="shop errors", StateValue="OK", StateReason="a test")
     assert gone[:2] == ("ResourceNotFound", 404)
-    assert "/metrics" in error_of(alarms.list_metrics)[2]
+    assert "does not offer" in error_of(alarms.list_dashboards)[2]
 
 
 def test_terraform_makes_and_changes_a_template_with_its_alarm(fis, region, tmp_path):

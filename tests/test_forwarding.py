@@ -19,6 +19,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from harness import ports, processes, raw
+from harness.access import User, allow, denied, deny, limited, policy
 from harness.aws import Rds, client, error_of
 from harness.dynamodb import definitions, items_of, keys, make_table, put, set_recovery
 from harness.poll import until
@@ -107,7 +108,7 @@ def signed_put(region, path, claim, **headers):
     ("service", "call"),
     [
         ("ec2", "describe_vpcs"),
-        ("iam", "list_roles"),
+        ("sns", "list_topics"),
         ("logs", "describe_log_groups"),
         ("lambda", "list_functions"),
         ("route53", "list_hosted_zones"),
@@ -117,6 +118,29 @@ def test_a_service_without_an_endpoint_is_named_in_its_own_protocol(region, serv
     code, status, sentence = error_of(getattr(client(region, service), call))
     assert (code, status) == ("ServiceNotOffered", 400)
     assert service in sentence and "`forward`" in sentence
+
+
+def test_a_limited_key_is_forwarded_only_with_a_right_on_all_resources(region):
+    user = User(region, allow("sqs:ListQueues s3:PutObject"), allow("sqs:*", "arn:aws:sqs:*:*:own"))
+    queues, put = user.api("sqs", retries={"total_max_attempts": 1}), user.api("s3").put_object
+    assert error_of(queues.list_queues)[0] == "BadGateway"
+    denied(queues.create_queue, QueueName="own")
+    denied(put, Bucket="own", Key="k")
+    user.may(allow("*"), deny("s3:DeleteObject", "arn:aws:s3:::other/*"))
+    denied(put, Bucket="own", Key="k")
+    user.may(allow("s3:*"))
+    put(Bucket="own", Key="k", Body=b"body")
+    assert taken(region).body == b"body"
+
+
+def test_a_forwarded_iam_keeps_its_roles_and_quorate_keeps_its_own_users(beside):
+    iam, trust = client(beside, "iam"), policy(allow("sts:AssumeRole", None, Principal="*"))
+    role = iam.create_role(RoleName="theirs", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    iam.create_instance_profile(InstanceProfileName="theirs")
+    iam.add_role_to_instance_profile(InstanceProfileName="theirs", RoleName="theirs")
+    assert client(beside, "sts").assume_role(RoleArn=role, RoleSessionName="any")["Credentials"]
+    limited(beside, "--read-only", "--user", "ours")
+    assert iam.list_user_policies(UserName="ours")["PolicyNames"] == ["limits"]
 
 
 def test_an_endpoint_that_is_down_is_named_but_only_after_the_signature_is_checked(region):

@@ -28,9 +28,10 @@ def test_started_as_root_engines_run_as_an_account_of_their_own(region, rds):
     """PostgreSQL refuses to run as root; its folders belong to the account that it runs as."""
     resource = rds.create("owned")["DbiResourceId"]
     engines = processes.postgres_of(region.data)
-    assert engines and {owner(pid) for pid in engines} == {"quorate"}
     data = next(region.data.glob(f"regions/*/nodes/*/members/{resource}/data"))
-    assert data.owner() == "quorate" and data.stat().st_mode & 0o077 == 0
+    assert {os.stat(f"/proc/{pid}").st_uid for pid in engines} == {data.stat().st_uid}
+    assert data.stat().st_uid not in (0, pwd.getpwnam("quorate").pw_uid)
+    assert data.group() == "quorate" and data.stat().st_mode & 0o077 == 0
 
 
 def readable_by(user, folder):
@@ -52,8 +53,8 @@ def readable_by(user, folder):
 
 def assert_private(region):
     """Nobody else reads what is stored, and engines only what is their own."""
-    # Addresses of nodes and of the API, and an empty file.
-    public = {"region.json", "up.json", "up.lock"}
+    # Addresses of nodes and of the API, an empty file, and the certificates that clients trust.
+    public = {"region.json", "up.json", "up.lock", *(path.name for path in region.data.glob("ca-bundle-*.pem"))}
     assert not [path for path in readable_by(ORDINARY, region.data) if os.path.basename(path) not in public]
     kept = {"raft", "segments", "dynamodb", "archive", *SECRETS}
     assert not [path for path in readable_by("quorate", region.data) if kept & set(path.split("/"))]
@@ -70,7 +71,7 @@ def test_other_accounts_read_nothing_that_is_stored(make_region):
     assert_private(region)
     region.stop()
     for path in region.data.rglob("*"):
-        if path.owner() == "root" and path.name not in SECRETS:
+        if path.stat().st_uid == 0 and path.name not in SECRETS:
             path.chmod(0o755 if path.is_dir() else 0o644)
     node = region.node_folder("us-east-1a-1")
     assert any(f"{node}/raft/" in path for path in readable_by(ORDINARY, region.data))

@@ -8,6 +8,7 @@ import botocore.auth
 import psycopg
 import pytest
 from harness import faults
+from harness.access import User, allow, arn
 from harness.aws import client, command_line
 from harness.database import Database
 from harness.faults import wait_in_sync, wait_primary
@@ -55,6 +56,16 @@ def test_a_token_lets_its_user_in(region, rds, shop):
     assert shop.one("select current_user::text", user="jane", password=token) == "jane"
     assert shop.one("select current_user::text", user="kim", password=OWN_PASSWORD) == "kim"
     kept_nowhere(region, token)
+
+
+def test_a_limited_key_logs_in_only_as_the_user_that_its_policy_names(region, rds, shop):
+    users = arn("rds-db", f"dbuser:{rds.describe('shop')['DbiResourceId']}")
+    other, own = (User(region, allow("rds-db:connect", f"{users}/{name}")) for name in ("kim", "jane"))
+    token = token_for(own.temporary()("rds"), shop, "jane")
+    until(lambda: shop.one("select 1", user="jane", password=token), 10, "the node knows the key", quiet=shop.ERRORS)
+    refused(shop, "jane", token_for(other.api("rds"), shop, "jane"))
+    records = until(lambda: region.json("audit", "--key", other.key)["Records"], 10, "the refusal is recorded")
+    assert f"rds-db:connect on resource: {users}/jane" in records[0]["errorMessage"]
 
 
 def test_the_command_line_makes_tokens_too(region, shop):

@@ -15,7 +15,7 @@ from harness.tours import MULTI_AZ, OF_AURORA, tour_elasticache, tour_rds
 
 LISTED = tomllib.loads(Path(__file__).with_name("members.toml").read_text())
 # A marker that the service gave out is needed for a second page: tests of paging have them.
-PAGING = {"Marker", "Filters"}
+PAGING = {"Marker", "NextToken", "Filters"}
 
 each_service = pytest.mark.parametrize("service", models.SERVICES)
 # The first test that needs it waits for a tour through all actions.
@@ -130,8 +130,8 @@ def test_every_refused_member_is_refused_with_its_remedy(region, tour, service):
 
 def test_status_names_the_settings_without_effect(region, toured):
     names = set(region.status()["without_effect"]["aurora"])
-    assert {"StorageEncrypted", "VpcSecurityGroupIds", "PubliclyAccessible", "EngineLifecycleSupport"} <= names
-    assert not {"BackupRetentionPeriod", "DeletionProtection"} & names
+    assert {"VpcSecurityGroupIds", "PubliclyAccessible", "EngineLifecycleSupport"} <= names
+    assert not {"BackupRetentionPeriod", "DeletionProtection", "StorageEncrypted"} & names
     assert re.search(r"^ aurora +.*MonitoringInterval", region.run("status").stdout, re.MULTILINE)
 
 

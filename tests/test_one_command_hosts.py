@@ -3,6 +3,8 @@
 import contextlib
 import re
 import shlex
+import socket
+import ssl
 
 import pytest
 
@@ -61,6 +63,10 @@ def test_an_endpoint_is_the_same_at_each_gateway_and_outlives_the_first_host(hos
     for address in ALL:
         assert Rds(on(hosts, address)).describe("orders")["Endpoint"] == made["Endpoint"] | {"Address": NAME}
         assert "PROBLEM" not in on(hosts, address).quorate("doctor")
+        # Only the first host has the authority's key.
+        trusting = ssl.create_default_context(cafile=region.ca_file())
+        with trusting.wrap_socket(socket.create_connection((address, 4566), 30), server_hostname=NAME) as api:
+            assert ("IP Address", address) in api.getpeercert()["subjectAltName"]
     orders = Database(region, made)
     # In place of DNS.
     orders.parameters |= {"host": ",".join([NAME] * 3), "hostaddr": ",".join(ALL)}

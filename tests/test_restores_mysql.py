@@ -159,9 +159,9 @@ def test_a_large_instance_is_copied_while_it_works(region, rds, engine, source):
 
 
 @pytest.mark.parametrize("engine", ["mariadb"], indirect=True)
-@pytest.mark.parametrize(("other", "stored_format"), [("MyISAM", 3), ("Aria", 2)])
+@pytest.mark.parametrize(("other", "stored_format"), [("InnoDB", 3), ("MyISAM", 2), ("Aria", 2)])
 def test_a_snapshot_is_whole_while_tables_come_and_go(region, rds, source, other, stored_format):
-    """It is streamed, but not past such changes of Aria tables: mariadb-backup loses those."""
+    """It is streamed, but not past such changes of tables outside InnoDB: mariadb-backup loses those."""
     source.ask("create table large as select seq id, repeat('x', 10000) body from seq_1_to_14000")
     is_over = threading.Event()
 

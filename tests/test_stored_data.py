@@ -12,17 +12,27 @@ import pymysql
 import pytest
 import redis
 from harness.aws import client
+from harness.disasters import cut_power, warnings
 from harness.poll import until
+from harness.sealing import files_with
 
 STORED = sorted((Path(__file__).parent / "stored").glob("format-*.tar.zst"))
 LOGIN = {"user": "app", "password": "secret-123", "connect_timeout": 10}
 ROWS = 1000
 OPEN_S = 90
+# Bytes that each store shows while it is not sealed.
+PLAIN = {"raft": b"SCRAM-SHA-256", "dynamodb": b"\x04game\x00\x02g", "segments": b"pg_catalog"}
+
+
+def unsealed_stores(region):
+    nodes = list(region.data.glob("regions/*/nodes/*"))
+    return {store for store, plain in PLAIN.items() for node in nodes if files_with(region, node / store, plain)}
 
 
 @pytest.fixture(scope="module", params=STORED, ids=lambda archive: archive.name.partition(".")[0])
 def opened(request, open_stored):
     region = open_stored(request.param)
+    assert unsealed_stores(region) == PLAIN.keys()
     region.start()
     return region
 
@@ -87,3 +97,12 @@ def test_the_snapshots_are_there(opened):
     of_cluster = rds.describe_db_cluster_snapshots(DBClusterSnapshotIdentifier="b1")["DBClusterSnapshots"]
     of_group = caches.describe_snapshots(SnapshotName="s1")["Snapshots"]
     assert (of_cluster[0]["Status"], of_group[0]["SnapshotStatus"]) == ("available", "available")
+
+
+def test_it_gets_sealed_in_the_background(opened):
+    until(lambda: not warnings(opened), 240, "no node has unsealed data", pause=1)
+    cut_power(opened)
+    assert unsealed_stores(opened) == set()
+    opened.start()
+    test_the_clusters_have_their_rows(opened)
+    test_the_table_has_its_items_and_its_index(opened)

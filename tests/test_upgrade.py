@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.access import User, allow
+from harness.aws import client, error_of
 from harness.multi_host import ZONES, MultiHost
 from harness.region import BINARY, ROOT
 from harness.soak_load import Load
@@ -58,3 +60,30 @@ def test_hosts_are_changed_one_after_another_and_nothing_is_lost(hosts, older, o
         acknowledged = load.end()
     assert all(acknowledged.values())
     assert not [log.name for log in hosts.folder.glob("*.log") if "unreadable" in log.read_text(errors="replace")]
+
+
+def test_a_limited_key_gains_nothing_at_a_previous_gateway(hosts):
+    assert PREVIOUS.exists(), f"{PREVIOUS} is missing: run `make previous`"
+    hosts.binary = PREVIOUS
+    hosts.lay_out()
+    for zone in ZONES:
+        hosts.start_node(zone, join=True)
+    hosts.start_gateway("gw1", join=True)
+    hosts.run("keys", "create")
+
+    def change_gateway(program):
+        hosts.stop_process("gw1")
+        hosts.binary = program
+        hosts.start_gateway("gw1")
+
+    change_gateway(BINARY)
+    user = User(hosts, allow("dynamodb:ListTables"))
+    clients = [user.api("dynamodb"), user.temporary()("dynamodb")]
+    assert [api.list_tables()["TableNames"] for api in clients] == [[], []]
+    change_gateway(PREVIOUS)
+    assert error_of(client(hosts, "dynamodb").delete_table, TableName="any")[0] == "ResourceNotFoundException"
+    for api in clients:
+        assert error_of(api.delete_table, TableName="any")[0] in (
+            "UnrecognizedClientException",
+            "AccessDeniedException",
+        )

@@ -80,6 +80,8 @@ spec:
   selector:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/component: gateway
+  # A transaction of the Data API lives in one gateway.
+  sessionAffinity: ClientIP
   # A Service has no ranges of ports: add the port of each further endpoint that clients reach by this name.
   ports:
     - {name: api, port: 4566}

@@ -3,7 +3,6 @@
 import subprocess
 from pathlib import Path
 
-from . import faults
 from .aws import MASTER, PASSWORD, client
 from .database import Database
 from .poll import until
@@ -180,7 +179,7 @@ def ask_as_admin(database, statements):
     # Each by itself: some statements run in no transaction.
     asked = [word for statement in statements.split("; ") for word in ("--command", statement)]
     command = [programs() / "psql", *where, "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", *asked]
-    return run_as_engine([*command, "--set", "ON_ERROR_STOP=1"]).strip()
+    return _run_as_node([*command, "--set", "ON_ERROR_STOP=1"]).strip()
 
 
 def check_pages(database):
@@ -197,12 +196,11 @@ def _amcheck(database, *options):
     socket = database.one("show unix_socket_directories")
     port = database.one("show port")
     check = [programs() / "pg_amcheck", "--host", socket, "--port", port, "--username", "rdsadmin", "--database", "shop"]
-    run_as_engine([*check, "--heapallindexed", "--no-strict-names", *options])
+    _run_as_node([*check, "--heapallindexed", "--no-strict-names", *options])
 
 
-def run_as_engine(command):
-    """What a program prints that runs under the account of the engines."""
-    account = ["setpriv", "--reuid", "quorate", "--regid", "quorate", "--clear-groups"] if faults.is_root() else []
-    found = subprocess.run([*account, *command], capture_output=True, text=True, cwd="/", check=False)
+def _run_as_node(command):
+    """The output of a program that runs under the node's account, which may use the engines' sockets."""
+    found = subprocess.run(command, capture_output=True, text=True, cwd="/", check=False)
     assert found.returncode == 0, f"{found.stdout}{found.stderr}"
     return found.stdout

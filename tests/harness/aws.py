@@ -18,7 +18,7 @@ MASTER = "app"
 _CONFIG = Config(connect_timeout=3, read_timeout=30, retries={"mode": "standard", "max_attempts": 4})
 
 
-def client(region, service="rds", name=None, key=None, secret=None, **config):
+def client(region, service="rds", name=None, key=None, secret=None, token=None, **config):
     """A client with the region's own credentials, or with those given."""
     env = region.env()
     return boto3.client(
@@ -27,6 +27,7 @@ def client(region, service="rds", name=None, key=None, secret=None, **config):
         region_name=name or region.names[0],
         aws_access_key_id=key or env["AWS_ACCESS_KEY_ID"],
         aws_secret_access_key=secret or env["AWS_SECRET_ACCESS_KEY"],
+        aws_session_token=token,
         config=_CONFIG.merge(Config(**config)),
     )
 

@@ -39,8 +39,8 @@ def tab(browser, **options):
     assert not errors
 
 
-def link(region):
-    return region.run("console", "--no-open").stdout.strip()
+def link(region, *options):
+    return region.run("console", "--no-open", *options).stdout.strip()
 
 
 def ask(region, path, question=None, method="POST", **headers):
@@ -55,8 +55,8 @@ def ask(region, path, question=None, method="POST", **headers):
         connection.close()
 
 
-def session(region):
+def session(region, *options):
     """The token of a new session."""
-    status, _, body = ask(region, "/console/api/open", link(region).partition("#ticket=")[2])
+    status, _, body = ask(region, "/console/api/open", link(region, *options).partition("#ticket=")[2])
     assert status == 200, body
     return json.loads(body)

@@ -22,7 +22,8 @@ def histories(region):
 
 def wait_archived(region, *resources, since=None):
     """Until the archive alone restores all that these resources have acknowledged."""
-    since_ms = 1000 * (time.time() if since is None else since)
+    # A cluster's restore has what was acknowledged half a second before its moment.
+    since_ms = 1000 * (time.time() + 0.5 if since is None else since)
 
     def lacking():
         backups = histories(region)[-1]["backups"]

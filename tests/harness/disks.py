@@ -22,12 +22,12 @@ def has_loop_devices():
 class Disk:
     """An ext4 file system of so many bytes, mounted at a folder. Its file takes no more room than what was written."""
 
-    def __init__(self, image, place, size):
+    def __init__(self, image, place, size, options=()):
         self.image, self.place = Path(image), Path(place)
         with self.image.open("wb") as file:
             file.truncate(size)
         # All of it is for everybody: root's processes, too, are to find it full.
-        subprocess.run(["mkfs.ext4", "-q", "-m", "0", self.image], check=True, capture_output=True)
+        subprocess.run(["mkfs.ext4", "-q", "-m", "0", *options, self.image], check=True, capture_output=True)
         self.mount()
 
     def mount(self):

@@ -22,11 +22,12 @@ def playing(folder, says):
     It is done by mounts that only this command sees.
     """
     folder.mkdir()
-    mounts = []
+    # Engines see the host's programs, and not the test's folder.
+    mounts = [f"mount --bind '{folder}' /usr/src"]
     for number, (program, text) in enumerate(says.items()):
         real, wrapper = folder / f"{number}.real", folder / f"{number}.sh"
         shutil.copy(program, real)
-        wrapper.write_text(_WRAPPER.format(says=text, program=program, real=real))
+        wrapper.write_text(_WRAPPER.format(says=text, program=program, real=f"/usr/src/{real.name}"))
         wrapper.chmod(0o755)
         mounts.append(f"mount --bind '{wrapper}' '{program}'")
     folder.chmod(0o755)

@@ -90,4 +90,8 @@ class Tour:
     def not_given(self):
         """The members that no answer had, by structure. A structure that no answer had is left out with its parent."""
         shapes = {name: set(model(self.service).shape_for(name).members) - seen for name, seen in self.given.items()}
-        return {name: missing - {"Marker"} for name, missing in shapes.items() if missing - {"Marker"}}
+        return {
+            name: missing - {"Marker", "NextToken"}
+            for name, missing in shapes.items()
+            if missing - {"Marker", "NextToken"}
+        }

@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 BINARY = Path(os.environ.get("QUORATE_BIN", ROOT / "target" / "debug" / "quorate")).resolve()
 # Not TMPDIR, which other accounts may not pass through.
 TMP = os.environ.get("QUORATE_TEST_TMP", "/tmp")
-# An engine in a root sees all of /tmp, but of a real data folder only what it is shown.
+# Engines have a /tmp of their own. A real data folder lies elsewhere, and is mounted for them in another way.
 OUTSIDE_TMP = os.environ.get("QUORATE_TEST_OUTSIDE_TMP", "/var/tmp")
 COMMAND_S = 60
 START_S = 60

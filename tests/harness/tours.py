@@ -7,6 +7,7 @@ from .aws import PASSWORD
 from .caches import Caches
 from .clocks import far_window
 from .models import Tour
+from .serverless_caches import ServerlessCaches
 
 INSTANCES, MULTI_AZ, AURORA = "DB instances", "Multi-AZ DB clusters", "Aurora DB clusters"
 OF_AURORA = "DB instances of an Aurora DB cluster"
@@ -233,8 +234,13 @@ def tour_clusters(call, clusters, version, of):
     storage = {"StorageType": "aurora-iopt1"} if of == AURORA else {"StorageType": "gp3", "Iops": 12_000}
     size = {} if of == AURORA else {"AllocatedStorage": 400}
     group = {"DBClusterParameterGroupName": f"default.{engine['Engine']}{version[:2]}", **storage}
-    call("CreateDBCluster", of, **own, **engine, **group, **size, EngineVersion=version)
     if of == AURORA:
+        group["ServerlessV2ScalingConfiguration"] = {"MinCapacity": 0, "MaxCapacity": 2, "SecondsUntilAutoPause": 600}
+    http = {"EnableHttpEndpoint": True} if of == AURORA else {}
+    made = call("CreateDBCluster", of, **own, **engine, **group, **size, **http, EngineVersion=version)
+    if of == AURORA:
+        for action, is_on in (("EnableHttpEndpoint", True), ("DisableHttpEndpoint", False)):
+            assert call(action, ResourceArn=made["DBCluster"]["DBClusterArn"])["HttpEndpointEnabled"] == is_on
         tour_aurora_instances(call, clusters, version)
     clusters.wait(name, lambda found: found["Status"] == "available" and "LatestRestorableTime" in found, "restorable")
     shown = call("DescribeDBClusters", of, **own)["DBClusters"][0]
@@ -259,10 +265,11 @@ def tour_clusters(call, clusters, version, of):
         "NewDBClusterIdentifier": "renamed",
         "ApplyImmediately": False,
     }
-    call("ModifyDBCluster", of, **own, **changes, EnableIAMDatabaseAuthentication=False)
+    call("ModifyDBCluster", of, **own, **changes, **http, EnableIAMDatabaseAuthentication=False)
 
 
 def tour_aurora_instances(call, clusters, version):
+    call("DescribeDBEngineVersions", Engine="aurora-postgresql", EngineVersion=version)
     own, first = {"DBClusterIdentifier": "aurora"}, {"DBInstanceIdentifier": "aurora-1"}
     engine = {"Engine": "aurora-postgresql", "EngineVersion": version}
     engine |= {"DBParameterGroupName": f"default.aurora-postgresql{version[:2]}"}
@@ -444,6 +451,34 @@ def tour_cache_clusters(call, caches, engine):
     call("DeleteSnapshot", SnapshotName="second")
 
 
+def tour_serverless_caches(call, caches, version):
+    cache, snapshot = {"ServerlessCacheName": "less"}, {"ServerlessCacheSnapshotName": "fifth"}
+    storage, ecpus = {"Minimum": 1, "Maximum": 2, "Unit": "GB"}, {"Minimum": 1000, "Maximum": 2000}
+    form = {
+        "CacheUsageLimits": {"DataStorage": storage, "ECPUPerSecond": ecpus},
+        "DailySnapshotTime": far_window(2)[:5],
+        "MajorEngineVersion": version.split(".")[0],
+        "UserGroupId": "team",
+    }
+    call("CreateServerlessCache", **cache, **form)
+    caches.wait("less")
+    call("CreateServerlessCacheSnapshot", **cache, **snapshot)
+    taken = {"ResourceName": caches.wait_snapshot("fifth")["ARN"]}
+    assert call("ListTagsForResource", **taken)["TagList"] == TAGS
+    call("ModifyServerlessCache", **cache, **form, RemoveUserGroup=False)
+    call("DescribeServerlessCaches", **cache, MaxResults=1)
+    call("DescribeServerlessCacheSnapshots", **cache, **snapshot, SnapshotType="manual", MaxResults=1)
+    call(
+        "CopyServerlessCacheSnapshot",
+        SourceServerlessCacheSnapshotName="fifth",
+        TargetServerlessCacheSnapshotName="sixth",
+    )
+    caches.wait_snapshot("sixth")
+    call("ExportServerlessCacheSnapshot", ServerlessCacheSnapshotName="sixth", S3BucketName="exports")
+    call("DeleteServerlessCacheSnapshot", **snapshot)
+    call("DeleteServerlessCache", **cache, FinalSnapshotName="seventh")
+
+
 def tour_elasticache(region):
     """A client that has called ElastiCache's actions with all their members."""
     call, caches = Tour(region, "elasticache", CACHE_VALUES), Caches(region)
@@ -454,4 +489,5 @@ def tour_elasticache(region):
     tour_cache_settings(call, family)
     tour_groups_of_caches(call, caches, engine)
     tour_cache_clusters(call, caches, engine)
+    tour_serverless_caches(call, ServerlessCaches(region), version)
     return call

@@ -4,6 +4,7 @@
     reason = "a command line tool that answers on its standard output"
 )]
 
+mod dependencies;
 mod operations;
 mod tidy;
 

@@ -10,17 +10,27 @@ use crate::tidy::{Report, Tree};
 
 const PAGE: &str = "docs/operations.md";
 const WIDTH: usize = 120;
-const HEAD: &str = "# Operations
+const HEAD: &str = "# API operations
 
 What each API offers. All else is refused by name. `cargo xtask operations` writes this page.
+`CreateGlobalTable` only answers that [its version of global tables](global-tables.md) is not offered.
 ";
 
 /// Services, and the files whose patterns are their operations.
-const SERVICES: [(&str, &[&str]); 7] = [
-    ("CloudWatch", &["crates/services/fis/src/alarms/service.rs"]),
+const SERVICES: &[(&str, &[&str])] = &[
+    (
+        "Application Auto Scaling",
+        &["crates/services/autoscaling/src/api/service.rs"],
+    ),
+    ("CloudTrail", &["crates/services/cloudtrail/src/service.rs"]),
+    (
+        "CloudWatch",
+        &["crates/services/cloudwatch/src/api/service.rs"],
+    ),
     (
         "DynamoDB",
         &[
+            "crates/services/autoscaling/src/api/replicas.rs",
             "crates/services/dynamodb/src/api/items/mod.rs",
             "crates/services/dynamodb/src/api/partiql/mod.rs",
             "crates/services/dynamodb/src/api/tables/dispatch.rs",
@@ -35,11 +45,18 @@ const SERVICES: [(&str, &[&str]); 7] = [
         &["crates/services/elasticache/src/api/dispatch.rs"],
     ),
     ("FIS", &["crates/services/fis/src/api/service.rs"]),
+    ("IAM", &["crates/services/iam/src/api/dispatch.rs"]),
+    ("KMS", &["crates/services/kms/src/api/service.rs"]),
     ("RDS", &["crates/services/rds/src/api/dispatch.rs"]),
+    ("RDS Data API", &["crates/services/data-api/src/service.rs"]),
     (
         "Secrets Manager",
-        &["crates/services/rds/src/secrets/service.rs"],
+        &[
+            "crates/services/rds/src/secrets/own.rs",
+            "crates/services/rds/src/secrets/service.rs",
+        ],
     ),
+    ("STS", &["crates/services/iam/src/api/sts.rs"]),
 ];
 
 /// Writes the page.
@@ -130,7 +147,7 @@ mod tests {
         );
         let right = page(&Tree::of(&[code]));
         assert!(right.contains("## RDS\n\nCreateA\n"));
-        for (text, errors) in [(right.as_str(), 0), ("# Operations\n", 1)] {
+        for (text, errors) in [(right.as_str(), 0), ("# API operations\n", 1)] {
             let mut report = Report::default();
             check(&Tree::of(&[code, (PAGE, text)]), &mut report);
             assert_eq!(report.errors().len(), errors);

@@ -42,7 +42,11 @@ const MODULES: [(&str, &[&str]); 2] = [
     ),
 ];
 /// What MySQL's and MariaDB's servers get, and what is missing without.
-const MYSQL: [(&str, &str); 6] = [
+const MYSQL: [(&str, &str); 7] = [
+    (
+        "mariadb/quorate_limits",
+        "the master user can obtain SUPER and FILE",
+    ),
     (
         "mariadb/quorate_aurora",
         "drivers cannot discover the members of clusters",

@@ -8,10 +8,9 @@ use anyhow::Context;
 
 use quorate_archive::Archive;
 use quorate_control::{Catalog, Lease};
-use quorate_engines::EngineAccount;
-use quorate_gateway::front_door::{AccessKeys, CatalogKeys};
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
+use quorate_metrics::Recorder;
 use quorate_region::EngineIssuer;
 use quorate_volume::SegmentHost;
 
@@ -27,6 +26,7 @@ pub(crate) struct AgentParts<'a> {
     pub(crate) lease: &'a Lease,
     pub(crate) archive: Option<&'a Archive>,
     pub(crate) engines: &'a HostEngines,
+    pub(crate) recorder: &'a Recorder,
 }
 
 /// Prepares the node's control group, and notes the outcome for `quorate doctor`, which runs in another group.
@@ -62,7 +62,7 @@ pub(crate) fn rds_agent(
         &engines.account,
         config.endpoint_address,
         config.further_names(),
-        secrets_of_keys(parts),
+        login_check(parts),
     )?;
     let host = quorate_rds::agent::AgentHost::new(
         agent,
@@ -75,6 +75,7 @@ pub(crate) fn rds_agent(
     );
     let host = host
         .with_archive(parts.archive.cloned())
+        .with_recorder(parts.recorder.clone())
         .with_logins(logins);
     Ok(Arc::new(host))
 }
@@ -124,25 +125,16 @@ pub(crate) fn cache_agent(
         engines.caches(&engines.known)?,
     );
     let host = host
+        .with_recorder(parts.recorder.clone())
         .with_caller(own.caller.clone())
-        .with_access_keys(secrets_of_keys(parts));
+        .with_access_keys(login_check(parts));
     Ok(Arc::new(host.with_archive(parts.archive.cloned())))
 }
 
-/// The access keys that sign tokens, from the node's own view.
-fn secrets_of_keys(parts: &AgentParts<'_>) -> quorate_wire::sigv4::SecretOf {
+/// Checks tokens and the rights of their keys, by the node's own view.
+fn login_check(parts: &AgentParts<'_>) -> quorate_wire::sigv4::token::LoginCheck {
     let region = parts.own.info.id.zone().region();
-    let keys = CatalogKeys {
-        views: [(region, parts.catalog.view().clone())].into(),
-    };
-    Arc::new(move |id| keys.find(id).map(|key| key.secret))
-}
-
-pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<EngineAccount> {
-    let account = EngineAccount::resolve(Some(&config.engine_account))?;
-    account.shut_out_others(folder)?;
-    account.can_reach(folder)?;
-    Ok(account)
+    crate::access::gate(vec![(region, parts.catalog.clone())], parts.config).login_check()
 }
 
 fn issuer(own: &Own) -> anyhow::Result<EngineIssuer> {

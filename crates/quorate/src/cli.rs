@@ -1,5 +1,7 @@
 //! The command line.
 
+mod access;
+mod connect;
 mod drill;
 mod engine;
 mod host;
@@ -21,6 +23,8 @@ use quorate_installation::reach::GatewayRegion;
 
 use crate::commands;
 
+pub(crate) use access::{AuditArgs, CreateKeyArgs};
+pub(crate) use connect::ConnectArgs;
 pub(crate) use drill::{
     CalmArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
     RegionDrillArgs,
@@ -73,6 +77,8 @@ enum Command {
     Doctor(DoctorArgs),
     /// Print and open a one-time link to the console, which shows the region live in a browser
     Console(ConsoleArgs),
+    /// Open psql, mysql or redis-cli on a database or a cache, with its certificate and managed password
+    Connect(ConnectArgs),
     /// Show zones, nodes and resources: role, zone, lag, epoch
     Status(ShowArgs),
     /// Wait until all nodes are up and all copies are in sync, as between the hosts of an upgrade
@@ -100,10 +106,12 @@ enum Command {
     Restore(RestoreArgs),
     /// List the engines that this host runs, and add others of any version
     Engine(EngineArgs),
-    /// Show which members of RDS's and ElastiCache's requests are acted on, only recorded, or refused
+    /// Show which parameters of RDS's and ElastiCache's calls take effect, are only stored, or are refused
     Members(MembersArgs),
     /// Manage access keys of the API
     Keys(KeysArgs),
+    /// Show who changed what, and which calls were refused
+    Audit(AuditArgs),
     /// Print the certificate that clients verify database endpoints with
     Ca(CaArgs),
     /// Show the names of endpoints, and make this host resolve them
@@ -169,7 +177,7 @@ pub(crate) struct VolumeArgs {
 /// The subcommands of `quorate volume`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum VolumeCommand {
-    /// List the volumes of all clusters: epoch, VDL, segments by health
+    /// List the volumes of all clusters: how far each log is durable, and the health of its copies
     List(ShowArgs),
     /// Show a cluster's volume: its log and how fast it grows, and every segment
     Show {
@@ -188,6 +196,9 @@ pub(crate) struct EnvArgs {
     /// Print the provider block for Terraform and OpenTofu
     #[arg(long)]
     pub(crate) terraform: bool,
+    /// Point clients to https://
+    #[arg(long)]
+    pub(crate) tls: bool,
     /// The region that clients use unless told otherwise [default: the first]
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,
@@ -276,7 +287,7 @@ pub(crate) struct KeysArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeysCommand {
     /// Create an access key and print it; its secret is shown only once
-    Create(ShowArgs),
+    Create(CreateKeyArgs),
     /// List the access keys, without their secrets
     List(ShowArgs),
     /// Delete an access key
@@ -391,6 +402,8 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Restore(args) => commands::restore(args).await?,
         Command::Engine(args) => commands::engine(args).await?,
         Command::Members(args) => commands::members(&args)?,
+        Command::Connect(args) => commands::connect(args).await?,
+        Command::Audit(args) => commands::audit(args).await?,
         Command::Keys(args) => commands::keys(args).await?,
         Command::Ca(args) => commands::ca(&args)?,
         Command::Dns(args) => commands::dns(&args).await?,

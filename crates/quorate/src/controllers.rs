@@ -64,6 +64,9 @@ pub(crate) fn spawn_controllers(
         RdsController::new(databases),
     ));
     tasks.spawn(run_controller(replica.clone(), SecretsController));
+    tasks.spawn(run_controller(replica.clone(), quorate_kms::KeyController));
+    let locks = quorate_rds::controller::KeyLockController(owner.clone());
+    tasks.spawn(run_controller(replica.clone(), locks));
     tasks.spawn(forget_old_events::<quorate_rds::model::Event>(
         replica.clone(),
     ));

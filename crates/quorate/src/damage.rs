@@ -43,7 +43,7 @@ pub(crate) enum Store {
 impl Store {
     const ALL: [Store; 3] = [Store::Catalog, Store::Tables, Store::Segments];
 
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Store::Catalog => "raft",
             Store::Tables => "dynamodb",

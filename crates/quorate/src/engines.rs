@@ -16,7 +16,7 @@ use quorate_installation::config::Config;
 use quorate_rds::agent as rds;
 use quorate_rds::catalogue::{Program, version_key};
 
-use crate::agents::engine_account;
+use crate::confinement::engine_account;
 
 /// Time between two looks at what was added.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

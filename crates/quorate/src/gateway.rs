@@ -1,6 +1,5 @@
 //! A gateway: the front door and the relays, over the catalogs of one or several regions.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
@@ -8,22 +7,24 @@ use anyhow::Context;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use quorate_base::RegionName;
+use quorate_cloudwatch::History;
 use quorate_console::{Console, ConsoleConfig};
-use quorate_control::{EndpointPorts, Links, View, follow_directory};
-use quorate_dynamodb::api::{DefaultKeyService, DynamoDbRegion, DynamoDbService, PartitionFigures};
+use quorate_control::{EndpointPorts, Links, follow_directory};
+use quorate_data_api::DataService;
+use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionFigures, Usage};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::throttle::Limits;
 use quorate_elasticache::api::{ElastiCacheRegion, ElastiCacheService};
 use quorate_gateway::forward::Forwarder;
 use quorate_gateway::front_door::{
-    Backends, CatalogKeys, FrontDoor, FrontDoorConfig, Switch, TestMode,
+    Backends, DoorTls, FrontDoor, FrontDoorConfig, Switch, TestMode,
 };
 use quorate_gateway::names::{self, NamesConfig};
 use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_installation::config::Config;
 use quorate_installation::layout::{Layout, Running};
 use quorate_installation::reach::GatewayRegion;
+use quorate_kms::KmsService;
 use quorate_rds::api::{RdsRegion, RdsService};
 use quorate_rds::secrets::SecretsService;
 use quorate_views::metrics::Metrics;
@@ -32,9 +33,10 @@ use quorate_wire::subnets::SubnetSource;
 
 use crate::cancels::NodeCancels;
 use crate::console::LiveSite;
+use crate::data_api::LiveDirectory;
 use crate::engine_logs::EngineLogs;
 use crate::open_files::ConnectionsMax;
-use crate::{gateways, journal};
+use crate::{certificates, gateways, journal, monitoring, resume};
 
 /// `CACertificateIdentifier` of every instance: the region's own authority.
 const CA_IDENTIFIER: &str = "quorate-root-g1";
@@ -42,10 +44,10 @@ const CA_IDENTIFIER: &str = "quorate-root-g1";
 /// The API services of all regions.
 #[derive(Default)]
 struct Services {
-    views: BTreeMap<RegionName, View>,
     rds: Vec<RdsRegion>,
     caches: Vec<ElastiCacheRegion>,
     dynamodb: Vec<DynamoDbRegion>,
+    histories: Vec<(GatewayRegion, Arc<History>)>,
 }
 
 impl Services {
@@ -62,11 +64,22 @@ impl Services {
         let nearest_versions = config.nearest_versions || config.is_for_tests;
         let (name, zones) = (region.name().clone(), region.identity.map.zones());
         let catalog = region.remote.catalog();
-        self.views.insert(name.clone(), catalog.view().clone());
         let routes = Arc::new(Routes::new(catalog.view().clone()));
         let calls = PartitionCalls::new(region.caller.clone(), routes);
         let calls = Arc::new(calls.reading_from(config.eventual_reads()));
+        let (history, usage) = (
+            monitoring::history_of(region, config),
+            Arc::new(Usage::default()),
+        );
+        tokio::spawn(
+            usage
+                .clone()
+                .report(catalog.view().clone(), history.recorder.clone()),
+        );
+        self.histories.push((region.clone(), history));
         self.dynamodb.push(DynamoDbRegion {
+            usage,
+            scales_writes: quorate_autoscaling::scales_writes,
             numbering: Default::default(),
             name: name.clone(),
             catalog: catalog.clone(),
@@ -157,6 +170,7 @@ pub(crate) struct Door {
     pub(crate) switch: Arc<Switch>,
     api: SocketAddr,
     relayed_max: usize,
+    tls: DoorTls,
 }
 
 impl Door {
@@ -169,6 +183,7 @@ impl Door {
         let max = ConnectionsMax::find(defaults.connections_max)?;
         let settings = FrontDoorConfig {
             listen: config.api,
+            tls_required: config.tls_required,
             connections_max: max.api,
             ..defaults
         };
@@ -181,7 +196,15 @@ impl Door {
         let front_door = FrontDoor::bind(settings, switch.clone())
             .await
             .with_context(taken)?;
+        let offer = config.tls_offer();
+        if let Some((risk, remedy)) = offer.warning() {
+            tracing::warn!("{risk} {remedy}");
+        }
+        if let Some(files) = offer.files {
+            certificates::follow_files(files, front_door.tls(), stop)?;
+        }
         let door = Door {
+            tls: front_door.tls(),
             switch,
             api: front_door.local_addr()?,
             relayed_max: max.relayed,
@@ -197,6 +220,37 @@ impl Door {
             self.api
         }
     }
+}
+
+/// Starts the tasks that keep a gateway and a region informed of each other.
+fn follow(
+    region: &GatewayRegion,
+    relay: &Relay,
+    door: &Door,
+    config: &Config,
+    stop: &CancellationToken,
+) {
+    let catalog = region.remote.catalog();
+    tokio::spawn(follow_directory(
+        catalog.view().clone(),
+        region.caller.directory().clone(),
+    ));
+    tokio::spawn(resume::answer_knocks(
+        relay.knocks(),
+        region.name().clone(),
+        catalog.clone(),
+    ));
+    relay.follow(region.name().clone(), catalog.view().clone());
+    tokio::spawn(gateways::register(
+        catalog,
+        region.identity.role.clone(),
+        door.api_at(config.endpoint_address),
+        config.tls_offer(),
+    ));
+    tokio::spawn(
+        stop.clone()
+            .run_until_cancelled_owned(journal::follow(region.clone())),
+    );
 }
 
 /// The services and the relays of some regions.
@@ -228,60 +282,58 @@ impl Gateway {
             direct_connections: relay.is_direct(),
             endpoint_address: Some(config.endpoint_address),
             is_starting: false,
+            tls: config.tls_offer(),
         };
+        certificates::follow_regions(config, regions, &door.tls, stop);
         let mut services = Services::default();
         for region in regions {
-            let directory = region.caller.directory().clone();
-            let view = region.remote.catalog().view().clone();
-            tokio::spawn(follow_directory(view.clone(), directory));
-            relay.follow(region.name().clone(), view);
             services.add(region, config, &ports, &forwarder);
-            let (catalog, role) = (region.remote.catalog(), region.identity.role.clone());
-            tokio::spawn(gateways::register(
-                catalog,
-                role,
-                door.api_at(config.endpoint_address),
-            ));
-            tokio::spawn(
-                stop.clone()
-                    .run_until_cancelled_owned(journal::follow(region.clone())),
-            );
+            follow(region, &relay, door, config, stop);
         }
         let Services {
-            views,
             rds,
             caches,
             dynamodb,
+            histories,
         } = services;
-        let secrets = rds
+        let catalogs = rds
             .iter()
             .map(|region| (region.name.clone(), region.catalog.clone()));
-        let secrets = SecretsService::new(secrets);
+        let kms = KmsService::new(catalogs.clone(), forwarder.serves("kms"));
+        let secrets = Arc::new(SecretsService::new(catalogs));
+        let directory = LiveDirectory {
+            regions: regions.to_vec(),
+            endpoint_address: config.endpoint_address,
+            secrets: secrets.clone(),
+            forwarder: forwarder.clone(),
+        };
         let dynamodb = DynamoDbService::new(dynamodb);
         let metrics = Arc::new(Metrics::new(relay.clone(), dynamodb.counters()));
-        for region in regions {
+        for (region, history) in &histories {
             let (name, surveyor) = (region.name().clone(), region.surveyor());
             let follows = metrics.clone();
-            tokio::spawn(follows.follow(name, region.remote.clone(), surveyor));
+            tokio::spawn(follows.follow(name, region.remote.clone(), surveyor, history.clone()));
         }
         let mut services: Vec<Arc<dyn Service>> = vec![
-            Arc::new(secrets),
+            secrets,
+            Arc::new(DataService::start(Box::new(directory))),
             Arc::new(RdsService::new(rds)),
             Arc::new(ElastiCacheService::new(caches)),
             Arc::new(dynamodb),
-            Arc::new(DefaultKeyService),
+            Arc::new(kms),
         ];
-        services.extend(crate::fis::fis_services(regions, &services));
-        let keys = Arc::new(CatalogKeys { views });
+        services.push(crate::fis::fis_service(regions, &services));
+        monitoring::add_services(&mut services, &histories, config, &forwarder)?;
+        let gate = crate::access::add_services(&mut services, regions, config);
         let console = ConsoleConfig {
             site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
             services: services.clone(),
-            keys: keys.clone(),
+            gate: gate.clone(),
             networks: config.console_networks(),
         };
         let console = Arc::new(Console::start(console, stop.clone()));
         services.push(console.clone());
-        let mut backends = Backends::new(services, keys, forwarder);
+        let mut backends = Backends::new(services, gate, forwarder);
         backends.metrics = Some(metrics);
         backends.browser = Some(console);
         backends.test_mode = config.is_for_tests.then(|| TestMode {

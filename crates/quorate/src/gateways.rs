@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Record, Txn};
+use quorate_installation::tls::TlsOffer;
 use quorate_region::PeerRole;
 
 /// Pause before the catalog is told again.
@@ -19,6 +20,9 @@ pub(crate) struct GatewayRecord {
     pub(crate) api: SocketAddr,
     /// When it last started.
     pub(crate) started_at: UnixMillis,
+    /// How it offers TLS.
+    #[serde(default)]
+    pub(crate) tls: TlsOffer,
 }
 
 impl Record for GatewayRecord {
@@ -27,13 +31,14 @@ impl Record for GatewayRecord {
 }
 
 /// Tells the catalog where this gateway serves, until it is told.
-pub(crate) async fn register(catalog: Catalog, role: PeerRole, api: SocketAddr) {
+pub(crate) async fn register(catalog: Catalog, role: PeerRole, api: SocketAddr, tls: TlsOffer) {
     let PeerRole::Gateway(name) = role else {
         return;
     };
     let record = GatewayRecord {
         api,
         started_at: UnixMillis::now(),
+        tls,
     };
     while let Err(e) = catalog.commit(Txn::new().put(&name, &record)).await {
         tracing::debug!(error = %e, "the gateway is not registered yet");
@@ -42,7 +47,7 @@ pub(crate) async fn register(catalog: Catalog, role: PeerRole, api: SocketAddr) 
 }
 
 /// The gateway that was started last.
-pub(crate) fn newest(mut gateways: Vec<GatewayRecord>) -> Option<SocketAddr> {
+pub(crate) fn newest(mut gateways: Vec<GatewayRecord>) -> Option<GatewayRecord> {
     gateways.sort_by_key(|gateway| gateway.started_at);
-    gateways.pop().map(|gateway| gateway.api)
+    gateways.pop()
 }

@@ -133,7 +133,7 @@ pub(crate) fn data_option(layout: &Layout) -> String {
 }
 
 /// A path as one word of a shell.
-fn shell_word(path: &Path) -> String {
+pub(crate) fn shell_word(path: &Path) -> String {
     let text = path.to_string_lossy();
     let is_plain = |letter: char| letter.is_alphanumeric() || "/._-+".contains(letter);
     if text.chars().all(is_plain) {

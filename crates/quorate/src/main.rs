@@ -2,14 +2,19 @@
 //!
 //! Owns how the parts are put together. Must not decide anything about a region or a database.
 
+mod access;
 mod agents;
 mod archive_check;
+mod backups;
 mod cancels;
+mod certificates;
 mod cli;
 mod commands;
+mod confinement;
 mod console;
 mod controllers;
 mod damage;
+mod data_api;
 mod engine_logs;
 mod engines;
 mod example;
@@ -19,9 +24,12 @@ mod gateways;
 mod greeting;
 mod journal;
 mod log_files;
+mod monitoring;
 mod node;
+mod old_data;
 mod open_files;
 mod priority;
+mod resume;
 mod shutdown;
 mod table;
 mod up;

@@ -18,13 +18,16 @@ use quorate_control::{
 };
 use quorate_dynamodb::host::{HeatLimits, HostConfig, PartitionHost};
 use quorate_installation::config::Config;
+use quorate_installation::data_key::{RootKeys, unlock_tables};
 use quorate_installation::reach::{keep_directory, voters};
-use quorate_rds::agent::run_agent;
+use quorate_metrics::Recorder;
+use quorate_rds::agent::{report_metrics, run_agent};
 use quorate_rds::events::ResourceOwner;
 use quorate_rds::regions::Envoy;
-use quorate_recovery::{Keeper, scrub_archive};
+use quorate_recovery::{Keeper, RegionKeys, scrub_archive, seal_old_backups};
 use quorate_region::transport::{Caller, Router, RpcServer};
 use quorate_region::{Identity, NodeInfo, PeerRole};
+use quorate_seal::Cipher;
 use quorate_views::doctor::tell_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
@@ -35,6 +38,7 @@ use crate::archive_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
 use crate::damage::{self, Store};
 use crate::engines::{HostEngines, follow_engines};
+use crate::old_data::seal_old_data;
 use crate::shutdown::NodeStop;
 
 /// Under this key a node's session tells the generation of its token, as four bytes.
@@ -48,6 +52,9 @@ pub(crate) struct Own {
     pub(crate) identity: Identity,
     pub(crate) info: NodeInfo,
     voters: Vec<Voter>,
+    /// Seals its stores.
+    cipher: Cipher,
+    data_key: quorate_seal::Key,
     pub(crate) caller: Arc<Caller>,
 }
 
@@ -60,7 +67,7 @@ impl Own {
         }
     }
 
-    fn load(folder: &Path) -> anyhow::Result<Own> {
+    fn load(folder: &Path, config: &Config) -> anyhow::Result<Own> {
         let identity = Identity::load(&folder.join("identity"))
             .context("a node needs its identity: join with a token from `quorate region token`")?;
         let PeerRole::Node(id) = &identity.role else {
@@ -71,9 +78,12 @@ impl Own {
             .node(id)
             .context("the identity names a node that is in no map")?
             .clone();
+        let data_key = RootKeys::of(config)?.data_key_of(folder)?;
         let caller = Arc::new(Caller::new(&identity)?);
         keep_directory(&caller, folder)?;
         Ok(Own {
+            cipher: Cipher::new(data_key.clone()),
+            data_key,
             voters: voters(&identity.map),
             identity,
             info,
@@ -89,6 +99,7 @@ impl Own {
         catalog: &Catalog,
     ) -> anyhow::Result<Arc<PartitionHost>> {
         let host = |folder| HostConfig {
+            cipher: self.cipher.clone(),
             own: Voter {
                 node: self.info.id.clone(),
                 address: self.info.address,
@@ -103,9 +114,12 @@ impl Own {
             stream_retention: Duration::from_millis(config.dynamodb_stream_retention_ms),
             has_archive: config.archive.is_some(),
         };
-        let open = async |folder| {
+        let open = async |folder: PathBuf| {
+            unlock_tables(&folder, &self.data_key)?;
             Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
         };
+        // A locked folder would hide its note of damage.
+        unlock_tables(&folder.join(Store::Tables.name()), &self.data_key)?;
         Store::Tables.open(folder, open).await
     }
 
@@ -113,7 +127,11 @@ impl Own {
     async fn open_segments(&self, folder: &Path) -> anyhow::Result<Arc<SegmentHost>> {
         let open = async |folder: PathBuf| {
             let (id, caller) = (self.info.id.clone(), self.caller.clone());
-            let opening = move || SegmentHost::open(&folder, id, caller, Options::default());
+            let options = Options {
+                cipher: self.cipher.clone(),
+                ..Options::default()
+            };
+            let opening = move || SegmentHost::open(&folder, id, caller, options);
             Ok(tokio::task::spawn_blocking(opening).await??)
         };
         Store::Segments.open(folder, open).await
@@ -135,6 +153,7 @@ impl Own {
         let open = async |raft: PathBuf| {
             let (voters, caller) = (self.voters.clone(), self.caller.clone());
             let group = GroupConfig {
+                cipher: self.cipher.clone(),
                 had_log: !Store::Catalog.set_aside(folder)?.is_empty(),
                 ..GroupConfig::default()
             };
@@ -194,7 +213,7 @@ pub(crate) async fn run(
     config: Config,
     stop: NodeStop,
 ) -> anyhow::Result<()> {
-    let own = Own::load(&folder)?;
+    let own = Own::load(&folder, &config)?;
     let server = RpcServer::bind(own.info.address, &own.identity)
         .await?
         .with_directory(own.caller.directory().clone());
@@ -205,8 +224,11 @@ pub(crate) async fn run(
     let generation = own.identity.generation.to_be_bytes().to_vec();
     lease.observe(GENERATION_KEY, Some(generation));
     let buckets = config.bucket_server(&own.identity.map.region)?;
-    let opened = open_archive(&config).map(|archive| archive.with_buckets_at(buckets));
+    let keys = RegionKeys(catalog.view().clone());
+    let opened =
+        open_archive(&config).map(|archive| archive.with_buckets_at(buckets).with_keys(keys));
     let archive = opened.as_ref().ok().cloned();
+    let refuses = crate::confinement::refuses_encrypted(&folder, &config);
     let engines = HostEngines::of_node(&folder, &config, added)?;
     let parts = AgentParts {
         folder: &folder,
@@ -216,6 +238,7 @@ pub(crate) async fn run(
         lease: &lease,
         archive: archive.as_ref(),
         engines: &engines,
+        recorder: &Recorder::new(config.scaling_minute_s),
     };
     let rds = rds_agent(&parts)?;
     rds.route(&mut router);
@@ -229,8 +252,14 @@ pub(crate) async fn run(
     let has_time = CancellationToken::new();
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
     tasks.spawn(quorate_aurora::agent::run_segments(aurora.clone()));
+    tasks.spawn(seal_old_data(
+        folder.clone(),
+        segments.clone(),
+        lease.clone(),
+    ));
     tasks.spawn(server.serve(router));
     tasks.spawn(rds.clone().answer_logins());
+    tasks.spawn(report_metrics(rds.clone()));
     tracing::info!(node = %own.info.id, address = %own.info.address, voter = own.info.voter, "node runs");
     tasks.spawn(crate::fis::follow_outages(&parts, stop.engines.clone()));
     tasks.spawn(report_archive(opened, lease.clone()));
@@ -243,7 +272,7 @@ pub(crate) async fn run(
     tasks.spawn(follow_engines(engines, rds.clone(), caches.clone()));
     let work = async {
         tokio::select! {
-            joined = join_region(replica.as_ref(), &catalog, &own.info, &has_time) => joined?,
+            joined = join_region(replica.as_ref(), &catalog, &own.info, refuses, &has_time) => joined?,
             () = stop.engines.cancelled() => {}
         }
         tokio::join!(
@@ -307,6 +336,7 @@ fn spawn_upkeep(
     quorate_control::stay(router);
     tell_time(router);
     tell_clocks(router);
+    quorate_region::api_certificate::route(own.identity.clone(), router);
     let (links, backups) = (Links::new(catalog.view().clone()), &["rds/", "dynamodb/"]);
     quorate_neighbours::offer_objects(&links, router, parts.archive.cloned(), backups);
     let mut tasks = JoinSet::new();
@@ -325,6 +355,9 @@ fn spawn_upkeep(
     ));
     tasks.spawn(report_disk(folder.to_owned(), lease.clone()));
     tasks.spawn(damage::report_set_aside(folder.to_owned(), lease.clone()));
+    if let Some(upkeep) = crate::monitoring::of_node(parts, router, &mut tasks) {
+        tasks.spawn(after(has_time, upkeep));
+    }
     if let Some(archive) = parts.archive {
         let keeper = Keeper::new(
             &own.identity,
@@ -335,6 +368,11 @@ fn spawn_upkeep(
         keeper.route(router);
         tasks.spawn(after(has_time, keeper.run(lease.clone())));
         if let Some(voter) = replica.cloned() {
+            tasks.spawn(seal_old_backups(
+                archive.clone(),
+                voter.clone(),
+                lease.clone(),
+            ));
             tasks.spawn(scrub_archive(
                 archive.clone(),
                 voter,
@@ -417,18 +455,22 @@ async fn join_region(
     replica: Option<&Arc<Replica>>,
     catalog: &Catalog,
     info: &NodeInfo,
+    refuses_encrypted: bool,
     has_time: &CancellationToken,
 ) -> anyhow::Result<()> {
     if let Some(replica) = replica {
         replica.form().await?;
     }
-    after(has_time, register(catalog, info)).await;
+    after(has_time, register(catalog, info, refuses_encrypted)).await;
     Ok(())
 }
 
 /// Tells the catalog that this node is there; until it is told.
-async fn register(catalog: &Catalog, info: &NodeInfo) {
+async fn register(catalog: &Catalog, info: &NodeInfo, refuses_encrypted: bool) {
     let record = NodeRecord {
+        reads_sealed: true,
+        separates_replication: true,
+        refuses_encrypted,
         volume_format: quorate_volume::VOLUME_FORMAT,
         address: info.address,
         voter: info.voter,

@@ -2,6 +2,7 @@
 //!
 //! Each check reads a [`tree::Tree`] and adds to a [`report::Report`]; none touches the disk.
 
+mod edge_table;
 mod edges;
 mod engines;
 mod length;

@@ -21,6 +21,7 @@ pub(crate) fn run(root: &Path) -> Result<ExitCode> {
     length::check(&tree, &mut report);
     words::check(&tree, &mut report);
     operations::check(&tree, &mut report);
+    crate::dependencies::check(root, &mut report)?;
     print!("{report}");
     println!(
         "tidy: {} files, {} broken rules, {} warnings",

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Invariants:
-//! - A description is created, never replaced, and only after the bytes that it names are durable.
+//! - A description is written only after the bytes that it names are durable. It is replaced only to seal the same content.
 //! - It goes, durably, before its bytes do.
 //! - So bytes without a description are what a crash left; nothing lists or reads them.
 
@@ -32,7 +32,9 @@ use crate::credentials::sign_with;
 use crate::description::{DataId, Description};
 use crate::error::{is_device_failure, is_not_found};
 use crate::folder::Folder;
-use crate::{ArchiveConfig, ArchiveError, BucketServer, ObjectInfo, ObjectName, Owner, S3Config};
+use crate::{
+    ArchiveConfig, ArchiveError, BucketServer, Keys, ObjectInfo, ObjectName, Owner, S3Config,
+};
 
 /// What stands after the name in a description's key.
 pub(crate) const META_SUFFIX: &str = ".meta";
@@ -44,6 +46,7 @@ pub struct Archive {
     inner: Arc<Inner>,
     config: Arc<ArchiveConfig>,
     pub(crate) bucket_server: Option<Arc<BucketServer>>,
+    pub(crate) keys: Arc<dyn Keys>,
 }
 
 struct Inner {
@@ -123,6 +126,7 @@ impl Archive {
             inner: Arc::new(inner),
             config: Arc::new(config.clone()),
             bucket_server: None,
+            keys: Arc::new(Vec::new()),
         })
     }
 
@@ -314,7 +318,7 @@ impl Archive {
         ArchiveError::store(self.doing(what, name))(error)
     }
 
-    async fn sync_way(&self, key: &Key) -> Result<(), ArchiveError> {
+    pub(crate) async fn sync_way(&self, key: &Key) -> Result<(), ArchiveError> {
         match self.folder() {
             Some(folder) => self.checked(folder.sync_way(key.as_ref()).await),
             None => Ok(()),

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use futures_util::TryStreamExt;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as Key;
-use object_store::{ObjectStore, ObjectStoreExt, StaticCredentialProvider};
+use object_store::{ObjectStore, ObjectStoreExt, StaticCredentialProvider, WriteMultipart};
 use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
 use crate::archive::{open_bucket, unsigned_bucket};
-use crate::bounds::{LISTED_MAX, PART_BYTES};
-use crate::{Archive, ArchiveConfig, ArchiveError, Credentials, S3Config};
+use crate::bounds::{LISTED_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
+use crate::{Archive, ArchiveConfig, ArchiveError, Credentials, ObjectName, S3Config};
 
 /// Whether S3 would take the text for a bucket's name. Such a name is safe in a path and in a URL.
 #[must_use]
@@ -62,6 +62,42 @@ impl BucketServer {
 }
 
 impl Archive {
+    /// Copies an object to a user's bucket, part by part. It replaces an object with that key.
+    ///
+    /// # Errors
+    /// Why the object could not be read, or the bucket not written.
+    pub async fn export(
+        &self,
+        name: &ObjectName,
+        bucket: &str,
+        key: &str,
+    ) -> Result<(), ArchiveError> {
+        let (bucket, source) = (self.bucket(bucket)?, self.described(name).await?);
+        let failed = |error| bucket.failed("storing", key, error);
+        let mut parts = self.read(name, &source).await?;
+        let upload = bucket
+            .store
+            .put_multipart(&parse(key)?)
+            .await
+            .map_err(failed)?;
+        let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
+        let sending = async {
+            while let Some(part) = parts.next().await? {
+                upload
+                    .wait_for_capacity(PARTS_IN_FLIGHT_MAX)
+                    .await
+                    .map_err(failed)?;
+                upload.put(part);
+            }
+            Ok(())
+        };
+        if let Err(error) = sending.await {
+            self.abort(name, upload).await;
+            return Err(error);
+        }
+        upload.finish().await.map(drop).map_err(failed)
+    }
+
     /// Has users' buckets be those of this server.
     #[must_use]
     pub fn with_buckets_at(mut self, server: Option<BucketServer>) -> Archive {

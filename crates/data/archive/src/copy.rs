@@ -1,11 +1,12 @@
 //! Copying an object to another name.
 
+use object_store::ObjectStoreExt;
 use object_store::path::Path as Key;
-use object_store::{ObjectStoreExt, WriteMultipart};
 
-use crate::bounds::{COPY_BYTES_MAX, PARTS_IN_FLIGHT_MAX};
+use crate::bounds::COPY_BYTES_MAX;
 use crate::description::Description;
 use crate::error::is_not_found;
+use crate::store::Input;
 use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 
 impl Archive {
@@ -28,16 +29,23 @@ impl Archive {
         if self.description(to).await?.is_some() {
             return Err(ArchiveError::AlreadyThere { name: to.clone() });
         }
+        if self.folder().is_none() && source.stored_bytes() > COPY_BYTES_MAX {
+            return self
+                .store_from(
+                    to,
+                    Input::Object(Box::new(self.read(from, &source).await?)),
+                    self.doing("reading", from),
+                )
+                .await;
+        }
         let copy = Description {
+            key: source.key.clone(),
+            replaces: None,
             data: self.new_data_id()?,
             info: source.info,
         };
         let key = self.data_key(to, &copy.data);
-        if self.folder().is_some() || source.info.size_bytes <= COPY_BYTES_MAX {
-            self.copy_in_place(from, &source, to, &key).await?;
-        } else {
-            self.copy_in_parts(from, &source, to, &key).await?;
-        }
+        self.copy_in_place(from, &source, to, &key).await?;
         self.claim(to, &copy).await?;
         Ok(copy.info)
     }
@@ -56,36 +64,5 @@ impl Archive {
             Err(error) => Err(self.failed_write("copying to", to, error)),
             Ok(()) => Ok(()),
         }
-    }
-
-    async fn copy_in_parts(
-        &self,
-        from: &ObjectName,
-        source: &Description,
-        to: &ObjectName,
-        key: &Key,
-    ) -> Result<(), ArchiveError> {
-        let mut upload = self.begin_upload(to, key).await?;
-        if let Err(error) = self.send_parts(from, source, to, &mut upload).await {
-            self.abort(to, upload).await;
-            return Err(error);
-        }
-        self.finish_upload(to, upload).await
-    }
-
-    async fn send_parts(
-        &self,
-        from: &ObjectName,
-        source: &Description,
-        to: &ObjectName,
-        upload: &mut WriteMultipart,
-    ) -> Result<(), ArchiveError> {
-        let mut parts = self.read(from, source).await?;
-        while let Some(part) = parts.next().await? {
-            let free = upload.wait_for_capacity(PARTS_IN_FLIGHT_MAX).await;
-            free.map_err(|error| self.failed_write("copying to", to, error))?;
-            upload.put(part);
-        }
-        Ok(())
     }
 }

@@ -5,16 +5,18 @@
 //! ```
 //!
 //! `data` names the file of bytes in `NAME.data/`; `crc32` is over the other values, so that a damaged
-//! description is told from damaged bytes.
+//! description is told from damaged bytes. Version 2 describes a sealed object, and adds `key` and `replaces`.
 
 use rand::TryRngCore;
 use rand::rngs::OsRng;
 use serde::{Deserialize, Serialize};
 
+use crate::sealing::stored_bytes;
 use crate::{ArchiveError, ObjectInfo, ObjectName, Sha256Sum};
 
 const FORMAT: &str = "quorate-archive-object";
 const VERSION: u32 = 1;
+const SEALED_VERSION: u32 = 2;
 
 /// What `NAME.meta` says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +25,10 @@ pub(crate) struct Description {
     pub(crate) data: DataId,
     /// What the bytes are.
     pub(crate) info: ObjectInfo,
+    /// The id of the key that seals them.
+    pub(crate) key: Option<String>,
+    /// The unsealed bytes that it had before, which a crash may have left.
+    pub(crate) replaces: Option<DataId>,
 }
 
 /// The name of one file of bytes: random, so that two writers of one name never write the same file.
@@ -37,6 +43,10 @@ struct Written {
     data: String,
     size_bytes: u64,
     sha256: Sha256Sum,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaces: Option<String>,
     crc32: u32,
 }
 
@@ -65,10 +75,20 @@ impl DataId {
 }
 
 impl Description {
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        stored_bytes(self.info.size_bytes, self.key.is_some())
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut written = Written {
             format: FORMAT.to_owned(),
-            version: VERSION,
+            version: if self.key.is_some() {
+                SEALED_VERSION
+            } else {
+                VERSION
+            },
+            key: self.key.clone(),
+            replaces: self.replaces.clone().map(|id| id.0),
             data: self.data.0.clone(),
             size_bytes: self.info.size_bytes,
             sha256: self.info.sha256,
@@ -87,14 +107,17 @@ impl Description {
         };
         let written: Written = serde_json::from_slice(bytes)
             .map_err(|error| corrupt(String::from("a description"), error.to_string()))?;
-        if written.format != FORMAT || written.version != VERSION {
+        if written.format != FORMAT || !(VERSION..=SEALED_VERSION).contains(&written.version) {
             return Err(corrupt(
                 format!("a description in format {FORMAT} {VERSION}"),
                 format!("{} {}", written.format, written.version),
             ));
         }
         let sum = checksum(&written);
-        if sum != written.crc32 || !is_data_id(&written.data) {
+        if sum != written.crc32
+            || !is_data_id(&written.data)
+            || !written.replaces.as_deref().is_none_or(is_data_id)
+        {
             return Err(corrupt(
                 format!("a description with CRC {sum}"),
                 written.crc32.to_string(),
@@ -102,6 +125,8 @@ impl Description {
         }
         Ok(Description {
             data: DataId(written.data),
+            key: written.key,
+            replaces: written.replaces.map(DataId),
             info: ObjectInfo {
                 size_bytes: written.size_bytes,
                 sha256: written.sha256,
@@ -115,9 +140,15 @@ fn is_data_id(text: &str) -> bool {
 }
 
 fn checksum(w: &Written) -> u32 {
-    let text = format!(
+    let mut text = format!(
         "{} {} {} {} {}",
         w.format, w.version, w.data, w.size_bytes, w.sha256
+    );
+    text.extend(
+        [&w.key, &w.replaces]
+            .into_iter()
+            .flatten()
+            .map(|value| format!(" {value}")),
     );
     crc32fast::hash(text.as_bytes())
 }
@@ -135,6 +166,8 @@ mod tests {
     fn description() -> Description {
         Description {
             data: DataId(String::from("000102030405060708090a0b0c0d0e0f")),
+            key: None,
+            replaces: None,
             info: ObjectInfo {
                 size_bytes: 5,
                 sha256: Sha256Sum::from([7; 32]),

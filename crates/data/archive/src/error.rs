@@ -38,6 +38,12 @@ pub enum ArchiveError {
         /// What is there.
         found: String,
     },
+    /// The object is sealed with a key that this process lacks.
+    #[error("the object `{name}` is sealed, and needs the key of its archive")]
+    NoKey {
+        /// The object.
+        name: ObjectName,
+    },
     /// The disk or the bucket is full.
     #[error("{doing}: no space is left: {detail}")]
     NoSpace {

@@ -1,5 +1,6 @@
 //! Fetching: in parts to a temporary neighbour, checked, synced, renamed.
 
+use std::io::Write;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -9,6 +10,8 @@ use object_store::path::Path as Key;
 use tempfile::NamedTempFile;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
+
+use quorate_seal::ScratchFile;
 
 use crate::bounds::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::description::Description;
@@ -60,6 +63,31 @@ impl Archive {
         Ok(description.info)
     }
 
+    /// As [`Archive::fetch_file`], into a temporary file on the disk of `folder`.
+    ///
+    /// # Errors
+    /// As [`Archive::fetch_file`].
+    pub async fn fetch_scratch(
+        &self,
+        name: &ObjectName,
+        folder: &Path,
+        expected: Option<&ObjectInfo>,
+    ) -> Result<ScratchFile, ArchiveError> {
+        let description = self.described(name).await?;
+        check(
+            name,
+            expected.unwrap_or(&description.info),
+            &description.info,
+        )?;
+        let doing = format!("writing in {}", folder.display());
+        let mut file = ScratchFile::new_in(folder).map_err(ArchiveError::io(doing.clone()))?;
+        let mut parts = self.read(name, &description).await?;
+        while let Some(part) = parts.next().await? {
+            file = blocking(doing.clone(), move || file.write_all(&part).map(|()| file)).await?;
+        }
+        Ok(file)
+    }
+
     /// Fetches an object into memory, checked. It is for objects whose writer bounds their size.
     ///
     /// # Errors
@@ -100,11 +128,7 @@ impl Archive {
         if range.is_empty() {
             return Ok((info, Bytes::new()));
         }
-        let bytes = self.store().get_range(&key, range).await;
-        Ok((
-            info,
-            bytes.map_err(ArchiveError::store(self.doing("reading", name)))?,
-        ))
+        Ok((info, self.read_range(name, &description, range).await?))
     }
 
     /// Begins to read an object's bytes.
@@ -116,10 +140,9 @@ impl Archive {
         let key = self.data_key(name, &description.data);
         self.check_data(name, &key, description).await?;
         Ok(CheckedParts {
-            archive: self.clone(),
             name: name.clone(),
             description: description.clone(),
-            parts: self.parts(key, description.info.size_bytes),
+            parts: self.parts(name.clone(), description.clone()),
             summing: Summing::default(),
         })
     }
@@ -137,7 +160,7 @@ impl Archive {
             }
             found => found.map_err(ArchiveError::store(self.doing("reading", name)))?,
         };
-        if found.size != description.info.size_bytes {
+        if found.size != description.stored_bytes() {
             return Err(ArchiveError::Corrupt {
                 name: name.clone(),
                 expected: description.info.to_string(),
@@ -160,28 +183,34 @@ impl Archive {
                 expected: description.info.to_string(),
                 found: String::from("no bytes at all"),
             },
+            Ok(Some(there)) if there.replaces.as_ref() == Some(&description.data) => {
+                ArchiveError::Unreachable {
+                    doing: self.doing("reading", name),
+                    detail: String::from("it has just been sealed; try again"),
+                }
+            }
             Ok(_) => ArchiveError::NotFound { name: name.clone() },
         }
     }
 
-    fn parts(&self, key: Key, size_bytes: u64) -> Parts {
-        let archive = self.clone();
+    fn parts(&self, name: ObjectName, description: Description) -> Parts {
+        let (archive, size_bytes) = (self.clone(), description.info.size_bytes);
         stream::iter((0..size_bytes).step_by(PART_BYTES))
             .map(move |start| {
                 let end = size_bytes.min(start + PART_BYTES as u64);
-                let (archive, key) = (archive.clone(), key.clone());
-                async move { archive.store().get_range(&key, start..end).await }
+                let (archive, name, description) =
+                    (archive.clone(), name.clone(), description.clone());
+                async move { archive.read_range(&name, &description, start..end).await }
             })
             .buffered(PARTS_IN_FLIGHT_MAX)
             .boxed()
     }
 }
 
-type Parts = BoxStream<'static, Result<Bytes, object_store::Error>>;
+type Parts = BoxStream<'static, Result<Bytes, ArchiveError>>;
 
 /// An object's bytes, part by part and in order. The end is an end only if they are those that it describes.
 pub(crate) struct CheckedParts {
-    archive: Archive,
     name: ObjectName,
     description: Description,
     parts: Parts,
@@ -190,24 +219,12 @@ pub(crate) struct CheckedParts {
 
 impl CheckedParts {
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ArchiveError> {
-        match self.parts.try_next().await {
-            Ok(Some(part)) => {
-                self.summing.add(&part).await?;
-                Ok(Some(part))
-            }
-            Ok(None) => {
-                check(&self.name, &self.description.info, &self.summing.info())?;
-                Ok(None)
-            }
-            Err(error) if is_not_found(&error) => {
-                let missing = self.archive.missing_data(&self.name, &self.description);
-                Err(missing.await)
-            }
-            Err(error) => {
-                let doing = self.archive.doing("reading", &self.name);
-                Err(ArchiveError::store(doing)(error))
-            }
+        let part = self.parts.try_next().await?;
+        match &part {
+            Some(part) => self.summing.add(part).await?,
+            None => check(&self.name, &self.description.info, &self.summing.info())?,
         }
+        Ok(part)
     }
 }
 

@@ -20,6 +20,7 @@ mod list;
 mod name;
 mod owner;
 mod remove;
+mod sealing;
 mod store;
 mod summing;
 
@@ -32,3 +33,4 @@ pub use error::ArchiveError;
 pub use info::{ObjectInfo, Sha256Sum};
 pub use name::ObjectName;
 pub use owner::Owner;
+pub use sealing::Keys;

@@ -29,6 +29,9 @@ impl Archive {
         }
         let data = self.data_key(name, &description.data);
         self.discard(name, &data).await;
+        if let Some(plain) = &description.replaces {
+            self.discard(name, &self.data_key(name, plain)).await;
+        }
         match self.folder() {
             Some(folder) => self.checked(folder.remove_if_empty(data.as_ref()).await),
             None => Ok(()),

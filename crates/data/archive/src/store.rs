@@ -1,16 +1,20 @@
 //! Storing: from a file, in parts, under an id of its own; then the name is claimed.
 
-use std::io::Cursor;
+use std::io::{Cursor, Read};
 use std::path::Path;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use object_store::path::Path as Key;
 use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 use tokio::fs::File;
-use tokio::io::{AsyncRead, AsyncReadExt};
+
+use quorate_seal::{Cipher, ScratchFile};
 
 use crate::bounds::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::description::Description;
+use crate::fetch::CheckedParts;
+use crate::folder::blocking;
+use crate::sealing::{seal_part, stored_bytes};
 use crate::summing::Summing;
 use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 
@@ -30,7 +34,36 @@ impl Archive {
         file: &Path,
     ) -> Result<ObjectInfo, ArchiveError> {
         self.check_writable("storing", name)?;
-        self.store_from(name, Source::open(file).await?).await
+        let doing = format!("reading {}", file.display());
+        let open = File::open(file)
+            .await
+            .map_err(ArchiveError::io(doing.clone()))?;
+        let size_bytes = open
+            .metadata()
+            .await
+            .map_err(ArchiveError::io(doing.clone()))?
+            .len();
+        check_size(&file.display().to_string(), size_bytes)?;
+        self.store_from(name, Input::Stream(Box::new(open.into_std().await)), doing)
+            .await
+    }
+
+    /// As [`Archive::store_file`], of a temporary file.
+    ///
+    /// # Errors
+    /// As [`Archive::store_file`].
+    pub async fn store_scratch(
+        &self,
+        name: &ObjectName,
+        file: &ScratchFile,
+    ) -> Result<ObjectInfo, ArchiveError> {
+        self.check_writable("storing", name)?;
+        self.store_from(
+            name,
+            Input::Stream(Box::new(file.reader())),
+            self.doing("reading", name),
+        )
+        .await
     }
 
     /// As [`Archive::store_file`], of bytes that are in memory.
@@ -43,42 +76,54 @@ impl Archive {
         bytes: Bytes,
     ) -> Result<ObjectInfo, ArchiveError> {
         self.check_writable("storing", name)?;
-        let source = Source {
-            file: Box::new(Cursor::new(bytes)),
-            doing: self.doing("reading", name),
-            summing: Summing::default(),
-        };
-        self.store_from(name, source).await
+        self.store_from(
+            name,
+            Input::Stream(Box::new(Cursor::new(bytes))),
+            self.doing("reading", name),
+        )
+        .await
     }
 
-    async fn store_from(
+    pub(crate) async fn store_from(
         &self,
         name: &ObjectName,
-        mut source: Source,
+        input: Input,
+        doing: String,
     ) -> Result<ObjectInfo, ArchiveError> {
         // Cheap, before gigabytes are sent; the claim decides.
         if self.description(name).await?.is_some() {
             return Err(ArchiveError::AlreadyThere { name: name.clone() });
         }
+        let mut source = Source::new(input, doing, self.key_for(name)?);
         let data = self.new_data_id()?;
         let key = self.data_key(name, &data);
         let info = self.upload(name, &key, &mut source).await?;
-        self.claim(name, &Description { data, info }).await?;
+        self.claim(
+            name,
+            &Description {
+                data,
+                info,
+                key: source.cipher.map(|cipher| cipher.key_id()),
+                replaces: None,
+            },
+        )
+        .await?;
         Ok(info)
     }
 
-    async fn upload(
+    pub(crate) async fn upload(
         &self,
         name: &ObjectName,
         key: &Key,
         source: &mut Source,
     ) -> Result<ObjectInfo, ArchiveError> {
         let first = source.next_part().await?;
-        if first.len() < PART_BYTES {
+        let part_bytes = stored_bytes(PART_BYTES as u64, source.cipher.is_some()) as usize;
+        if first.len() < part_bytes {
             self.put_whole(name, key, first).await?;
             return Ok(source.info());
         }
-        let mut upload = self.begin_upload(name, key).await?;
+        let mut upload = self.begin_upload(name, key, part_bytes).await?;
         let mut part = first;
         while !part.is_empty() {
             if let Err(error) = upload.wait_for_capacity(PARTS_IN_FLIGHT_MAX).await {
@@ -114,9 +159,10 @@ impl Archive {
         &self,
         name: &ObjectName,
         key: &Key,
+        part_bytes: usize,
     ) -> Result<WriteMultipart, ArchiveError> {
         match self.store().put_multipart(key).await {
-            Ok(upload) => Ok(WriteMultipart::new_with_chunk_size(upload, PART_BYTES)),
+            Ok(upload) => Ok(WriteMultipart::new_with_chunk_size(upload, part_bytes)),
             Err(error) => Err(self.failed_write("storing", name, error)),
         }
     }
@@ -140,42 +186,58 @@ impl Archive {
     }
 }
 
-/// A stream that is read in parts, with the checksum of the bytes read so far.
-struct Source {
-    file: Box<dyn AsyncRead + Send + Unpin>,
+/// Where an object's bytes come from.
+pub(crate) enum Input {
+    Stream(Box<dyn Read + Send>),
+    Object(Box<CheckedParts>),
+}
+
+/// An input that is read in parts, with the checksum of the bytes read so far.
+pub(crate) struct Source {
+    input: Input,
     doing: String,
+    cipher: Option<Cipher>,
     summing: Summing,
 }
 
 impl Source {
-    async fn open(path: &Path) -> Result<Source, ArchiveError> {
-        let doing = format!("reading {}", path.display());
-        let file = File::open(path).await;
-        let file = file.map_err(ArchiveError::io(doing.clone()))?;
-        let metadata = file.metadata().await;
-        let size_bytes = metadata.map_err(ArchiveError::io(doing.clone()))?.len();
-        check_size(&path.display().to_string(), size_bytes)?;
-        Ok(Source {
-            file: Box::new(file),
+    pub(crate) fn new(input: Input, doing: String, key: Option<quorate_seal::Key>) -> Source {
+        Source {
+            input,
             doing,
+            cipher: key.map(Cipher::new),
             summing: Summing::default(),
-        })
+        }
     }
 
-    /// The next [`PART_BYTES`], fewer at the end, none after it.
+    /// The next [`PART_BYTES`] as they are stored; fewer at the end, none after it.
     async fn next_part(&mut self) -> Result<Bytes, ArchiveError> {
-        let mut part = BytesMut::with_capacity(PART_BYTES);
-        let mut rest = (&mut self.file).take(PART_BYTES as u64);
-        while part.len() < PART_BYTES {
-            let read = rest.read_buf(&mut part).await;
-            if read.map_err(ArchiveError::io(self.doing.clone()))? == 0 {
-                break;
+        let part = match &mut self.input {
+            Input::Object(parts) => parts.next().await?.unwrap_or_default(),
+            Input::Stream(stream) => {
+                let mut lent =
+                    std::mem::replace(stream, Box::new(std::io::empty())).take(PART_BYTES as u64);
+                let mut part = Vec::with_capacity(PART_BYTES);
+                (*stream, part) = blocking(self.doing.clone(), move || {
+                    lent.read_to_end(&mut part)
+                        .map(|_| (lent.into_inner(), part))
+                })
+                .await?;
+                part.into()
             }
-        }
-        let part = part.freeze();
+        };
+        let at = self.summing.size_bytes();
         self.summing.add(&part).await?;
         check_size(&self.doing, self.summing.size_bytes())?;
-        Ok(part)
+        match self.cipher.clone() {
+            Some(cipher) => {
+                blocking(self.doing.clone(), move || {
+                    Ok(seal_part(&cipher, at, &part))
+                })
+                .await
+            }
+            None => Ok(part),
+        }
     }
 
     fn info(&self) -> ObjectInfo {

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::front::{Protocol, Shared};
 use crate::memcached;
 use crate::requests::Requests;
+use crate::serverless::{Peer, Replies, Screen, Topology};
 
 /// The first byte of a TLS handshake. No command begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -35,10 +36,11 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
     match policy.tls {
         Some(tls) if first == [TLS_HANDSHAKE] => {
             let client = timeout(HANDSHAKE_MAX, tls.0.accept(client)).await??;
-            serve(client, true, engine, shared).await
+            let called = client.get_ref().1.server_name().map(str::to_owned);
+            serve(client, true, called.as_deref(), engine, shared).await
         }
         _ if policy.allows_plain && first != [TLS_HANDSHAKE] => {
-            serve(client, false, engine, shared).await
+            serve(client, false, None, engine, shared).await
         }
         _ => Err(io::Error::other("the client's use of TLS is not allowed")),
     }
@@ -51,24 +53,34 @@ struct Standing {
     gated_since: Option<u64>,
     /// When its login runs out.
     ends_at: Option<Instant>,
+    /// The other end, if the cache is serverless.
+    peer: Peer,
 }
 
 async fn serve(
     client: impl AsyncRead + AsyncWrite,
     has_tls: bool,
+    called: Option<&str>,
     mut engine: UnixStream,
     shared: &Shared,
 ) -> io::Result<()> {
     if shared.protocol == Protocol::Memcached {
         let (nodes, uncounted) = (|| shared.policy.borrow().nodes.clone(), AtomicU64::new(0));
-        return memcached::carry(client, engine, nodes, (&uncounted, &uncounted)).await;
+        let meter = shared
+            .policy
+            .borrow()
+            .serverless
+            .is_some()
+            .then_some(&*shared.meter);
+        return memcached::carry_metered(client, engine, nodes, (&uncounted, &uncounted), meter)
+            .await;
     }
     let (from_client, to_client) = tokio::io::split(client);
     let (from_engine, to_engine) = engine.split();
     let standing = watch::Sender::default();
     tokio::select! {
         Err(error) = forward(from_client, to_engine, has_tls, shared, &standing) => Err(error),
-        ended = reply(from_engine, to_client, shared, &standing) => ended,
+        ended = reply(from_engine, to_client, called, shared, &standing) => ended,
         () = login_ends(standing.subscribe()) => Ok(()),
     }
 }
@@ -82,9 +94,19 @@ async fn forward(
 ) -> io::Result<()> {
     let (mut requests, mut out) = (Requests::default(), Vec::new());
     let mut read = Vec::with_capacity(READ_BYTES);
+    let (mut screen, mut screened) = (Screen::default(), Vec::new());
     while client.read_buf(&mut read).await? > 0 {
         let mut next = *standing.borrow();
-        requests.take(&read, &mut out, &mut |user, password| {
+        let serverless = shared.policy.borrow().serverless.clone();
+        let mut bytes = &read;
+        if let Some(cache) = serverless {
+            screened.clear();
+            let cost = screen.take(&read, &mut screened, &cache, &shared.meter);
+            shared.meter.admit(cost).await;
+            next.peer = screen.peer();
+            bytes = &screened;
+        }
+        requests.take(bytes, &mut out, &mut |user, password| {
             let logins = shared.policy.borrow().logins.clone()?;
             let login = logins(user, password, has_tls)?;
             if let Some(lasts) = login.lasts {
@@ -106,18 +128,32 @@ async fn forward(
 async fn reply(
     mut engine: impl AsyncRead + Unpin,
     mut client: impl AsyncWrite + Unpin,
+    called: Option<&str>,
     shared: &Shared,
     standing: &watch::Sender<Standing>,
 ) -> io::Result<()> {
     let mut read = Vec::with_capacity(READ_BYTES);
+    let (mut replies, mut rewritten) = (Replies::default(), Vec::new());
     while engine.read_buf(&mut read).await? > 0 {
-        let gated_since = standing.borrow().gated_since;
+        let Standing {
+            gated_since, peer, ..
+        } = *standing.borrow();
         if let (Some(gate), Some(era)) = (&shared.gate, gated_since)
             && !gate.pass(era).await
         {
             return Err(io::Error::other("the engine's role has changed"));
         }
-        client.write_all(&read).await?;
+        let serverless = shared.policy.borrow().serverless.clone();
+        let mut bytes = &read;
+        if let Some(cache) = serverless.as_deref().filter(|_| peer != Peer::Replica) {
+            rewritten.clear();
+            let unpaid = replies.take(&read, &mut rewritten, &Topology { cache, called });
+            if peer == Peer::Client {
+                shared.meter.charge(unpaid);
+            }
+            bytes = &rewritten;
+        }
+        client.write_all(bytes).await?;
         client.flush().await?;
         read.clear();
     }

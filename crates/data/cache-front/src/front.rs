@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::connection;
 use crate::gate::{Duty, Gate};
+use crate::meter::Meter;
 use crate::policy::Policy;
 
 const BACKLOG: i32 = 4_096;
@@ -46,6 +47,7 @@ pub(crate) struct Shared {
     pub(crate) protocol: Protocol,
     pub(crate) policy: watch::Sender<Policy>,
     pub(crate) gate: Option<Gate>,
+    pub(crate) meter: Arc<Meter>,
 }
 
 /// An open front. Dropping it closes the port and all connections.
@@ -71,7 +73,10 @@ impl Front {
         socket.set_nonblocking(true)?;
         socket.bind(&listen.into())?;
         socket.listen(BACKLOG)?;
+        let meter = Arc::new(Meter::default());
+        meter.set_limit(policy.ecpus_per_second());
         let shared = Arc::new(Shared {
+            meter,
             engine: engine.to_owned(),
             gate: matches!(protocol, Protocol::DurableRedis { .. }).then(Gate::default),
             protocol,
@@ -102,7 +107,14 @@ impl Front {
 
     /// Replaces the policy.
     pub fn set_policy(&self, policy: Policy) {
+        self.shared.meter.set_limit(policy.ecpus_per_second());
         self.shared.policy.send_replace(policy);
+    }
+
+    /// The meter of a serverless cache. It counts nothing for other caches.
+    #[must_use]
+    pub fn meter(&self) -> &Arc<Meter> {
+        &self.shared.meter
     }
 
     /// Tells a durable front whom its replies wait for.

@@ -22,6 +22,31 @@ pub struct Policy {
     pub logins: Option<Logins>,
     /// The answer to Memcached's auto discovery.
     pub nodes: Option<Nodes>,
+    /// None for a cache of nodes. A front has it for all of its life, or never.
+    pub serverless: Option<Arc<Serverless>>,
+}
+
+/// The facts that the front of a serverless cache needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Serverless {
+    /// Hexadecimal digits that the ids of its nodes begin with.
+    pub id: String,
+    /// The host that cluster clients are told, if their TLS handshake names none.
+    pub host: String,
+    /// The main port and the reader port.
+    pub ports: [u16; 2],
+    /// Whether this member is the primary.
+    pub leads: bool,
+    /// The limit of the whole cache.
+    pub ecpus_per_second: Option<u32>,
+    /// The password of agents, replicas and Sentinels.
+    pub inner_password: String,
+}
+
+impl Policy {
+    pub(crate) fn ecpus_per_second(&self) -> Option<u32> {
+        self.serverless.as_ref()?.ecpus_per_second
+    }
 }
 
 /// Takes the user, the password and whether the connection has TLS. Returns the login that the engine gets instead, if any.

@@ -5,7 +5,7 @@
 use crate::policy::Login;
 
 /// The longest line or login that is held back. The engines refuse longer lines too.
-const HELD_BYTES_MAX: usize = 64 << 10;
+pub(crate) const HELD_BYTES_MAX: usize = 64 << 10;
 /// `HELLO 3 AUTH user password SETNAME name`
 const LOGIN_WORDS_MAX: usize = 7;
 /// Replies to these show no value. Replicas and agents use them while the gate waits for those very replicas.
@@ -31,7 +31,7 @@ enum State {
 }
 
 /// Why bytes cannot be read further.
-enum Stop {
+pub(crate) enum Stop {
     Incomplete,
     Malformed,
 }
@@ -129,7 +129,7 @@ impl Requests {
     }
 }
 
-fn is(word: &[u8], name: &str) -> bool {
+pub(crate) fn is(word: &[u8], name: &str) -> bool {
     word.eq_ignore_ascii_case(name.as_bytes())
 }
 
@@ -138,7 +138,7 @@ fn may_touch_data(command: &[u8]) -> bool {
 }
 
 /// The next line, without its `\n`.
-fn line<'b>(rest: &mut &'b [u8]) -> Result<&'b [u8], Stop> {
+pub(crate) fn line<'b>(rest: &mut &'b [u8]) -> Result<&'b [u8], Stop> {
     let end = rest.iter().position(|byte| *byte == b'\n');
     let (line, after) = rest.split_at(end.ok_or(Stop::Incomplete)?);
     *rest = &after[1..];
@@ -146,14 +146,14 @@ fn line<'b>(rest: &mut &'b [u8]) -> Result<&'b [u8], Stop> {
 }
 
 /// The number in a line such as `*3` or `$5`.
-fn count(rest: &mut &[u8], mark: u8) -> Result<usize, Stop> {
+pub(crate) fn count(rest: &mut &[u8], mark: u8) -> Result<usize, Stop> {
     let digits = line(rest)?.strip_prefix(&[mark]);
     let digits = digits.and_then(|digits| str::from_utf8(digits.strip_suffix(b"\r")?).ok());
     let number = digits.and_then(|digits| digits.parse::<u32>().ok());
     number.map(|number| number as usize).ok_or(Stop::Malformed)
 }
 
-fn argument<'b>(rest: &mut &'b [u8], bytes_max: usize) -> Result<&'b [u8], Stop> {
+pub(crate) fn argument<'b>(rest: &mut &'b [u8], bytes_max: usize) -> Result<&'b [u8], Stop> {
     let length = count(rest, b'$')?;
     if length > bytes_max {
         return Err(Stop::Malformed);

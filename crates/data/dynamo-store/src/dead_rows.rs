@@ -53,7 +53,7 @@ impl Shared {
             Bound::Excluded(Slice::new(&rows.end)),
         );
         let mut fence = None;
-        let files = self.rows.tree.current_version();
+        let files = self.rows.raw().tree.current_version();
         for file in files
             .iter_tables()
             .filter(|file| file.tombstone_count() >= FEW)
@@ -79,7 +79,7 @@ impl Shared {
 
     /// Whether rewriting the files is worth its cost.
     pub(crate) fn has_much_waste(&self) -> bool {
-        let tree = &self.rows.tree;
+        let tree = &self.rows.raw().tree;
         let in_memory = self
             .dead
             .removed
@@ -95,20 +95,21 @@ impl Shared {
     /// Rewrites all files without their dead rows. False if the disk may have no room for that.
     pub(crate) fn drop_dead_rows(&self) -> Result<bool, StoreError> {
         self.dead.removed.store(0, Ordering::Relaxed);
-        self.rows.rotate_memtable_and_wait()?;
-        let tree = &self.rows.tree;
+        self.rows.raw().rotate_memtable_and_wait()?;
+        let tree = &self.rows.raw().tree;
         let all = (tree.approximate_len() as u64).max(1);
         // Each tombstone hides about one row.
         let live_percent = all.saturating_sub(2 * tree.tombstone_count()) * 100 / all;
         let needed = tree.disk_space() / 100 * live_percent * 2;
-        if quorate_journal::free_bytes(self.rows.path()).map_err(fjall::Error::from)? < needed {
+        if quorate_journal::free_bytes(self.rows.raw().path()).map_err(fjall::Error::from)? < needed
+        {
             return Ok(false);
         }
-        self.rows.major_compact()?;
+        self.rows.raw().major_compact()?;
         // The old files go at a flush once no reader can want them, which takes later writes.
-        self.rows.remove(NO_ROW)?;
-        self.rows.remove(NO_ROW)?;
-        self.rows.rotate_memtable_and_wait()?;
+        self.rows.raw().remove(NO_ROW)?;
+        self.rows.raw().remove(NO_ROW)?;
+        self.rows.raw().rotate_memtable_and_wait()?;
         self.dead.are_in_the_way.store(false, Ordering::Relaxed);
         Ok(true)
     }

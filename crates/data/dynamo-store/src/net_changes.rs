@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use fjall::{Keyspace, KeyspaceCreateOptions};
-use quorate_journal::Database;
+use fjall::KeyspaceCreateOptions;
+use quorate_journal::sealed::{Database, Keyspace};
+use quorate_seal::Cipher;
 
 use crate::changes::Change;
 use crate::error::StoreError;
@@ -21,7 +22,9 @@ impl NetChanges {
     /// # Errors
     /// When the folder cannot be written.
     pub fn open(folder: &Path) -> Result<NetChanges, StoreError> {
-        let db = Database::open(folder, |builder| builder.manual_journal_persist(true))?;
+        let db = Database::open(folder, &Cipher::ephemeral(), |builder| {
+            builder.manual_journal_persist(true)
+        })?;
         let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
         Ok(NetChanges { rows, _db: db })
     }
@@ -42,7 +45,7 @@ impl NetChanges {
     /// # Errors
     /// When the disk fails.
     pub fn has(&self, change: &Change) -> Result<bool, StoreError> {
-        Ok(self.rows.contains_key(change.row())?)
+        Ok(self.rows.raw().contains_key(change.row())?)
     }
 
     /// One change for each item.

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
-use fjall::{Guard, Readable, Slice, Snapshot};
+use fjall::Slice;
 use quorate_dynamo_lang::{Condition, Item, KeySchema, Projection, ValidationError, key_codec};
+use quorate_journal::sealed::{Guard, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::derive;
@@ -188,7 +189,11 @@ impl Reader<'_> {
         Ok(page)
     }
 
-    fn fill(&self, page: &mut Page, rows: impl Iterator<Item = Guard>) -> Result<(), ReadError> {
+    fn fill<'r>(
+        &self,
+        page: &mut Page,
+        rows: impl Iterator<Item = Guard<'r>>,
+    ) -> Result<(), ReadError> {
         let page_bytes_max = self.inner.shared.limits.page_bytes_max;
         let bytes_max = self
             .wanted

@@ -6,9 +6,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
-use fjall::{Keyspace, Readable};
 use quorate_dynamo_lang::Item;
-use quorate_journal::Database;
+use quorate_journal::sealed::{Database, Keyspace};
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
@@ -386,8 +385,8 @@ impl Inner {
     /// What the database answered, as bytes.
     pub(crate) fn found(
         &self,
-        answer: fjall::Result<Option<fjall::Slice>>,
-    ) -> Result<Option<fjall::Slice>, StoreError> {
+        answer: fjall::Result<Option<Vec<u8>>>,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
         self.sound(answer.map_err(StoreError::Engine))
     }
 

@@ -1,6 +1,6 @@
 //! All rows of a range of hash positions: found, and removed.
 
-use fjall::{Readable, Snapshot};
+use quorate_journal::sealed::Snapshot;
 
 use crate::error::StoreError;
 use crate::layout::{self, Space};

@@ -12,8 +12,9 @@
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
-use fjall::{Readable, Snapshot};
 use xxhash_rust::xxh3::Xxh3Default;
+
+use quorate_journal::sealed::Snapshot;
 
 use crate::bytes::Bytes;
 use crate::changes::ChangeLog;

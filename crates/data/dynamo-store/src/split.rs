@@ -3,7 +3,7 @@
 //! Items stand by table and position, so none of them moves. What is the partition's own goes to the side that it
 //! belongs to: outbox entries and prepared transactions by their items' positions; what came from sources, to both.
 
-use fjall::Readable;
+use quorate_journal::sealed::Guard;
 
 use crate::bytes::Bytes;
 use crate::effect::{OutboxEntry, Outcome, TxnRecord};
@@ -39,7 +39,7 @@ impl Partition {
         let (from, to) = layout::positions(spec.table, Space::Items, spec.range);
         let prefix = layout::space(spec.table, Space::Items).len();
         let rows = || moment.range(&self.inner.shared.rows, from.clone()..to.clone());
-        let read = |row: fjall::Guard| -> Result<(u64, u64), StoreError> {
+        let read = |row: Guard<'_>| -> Result<(u64, u64), StoreError> {
             let (key, value) = row.into_inner()?;
             let position = position_of(key.get(prefix..).unwrap_or_default());
             let record = record::decode_record(&value)?;

@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use fjall::KeyspaceCreateOptions;
 
-use quorate_journal::Database;
+use quorate_journal::sealed::Database;
+use quorate_seal::Cipher;
 
 use crate::changes::ChangeLog;
 use crate::error::StoreError;
@@ -66,21 +67,23 @@ impl std::fmt::Debug for Store {
 }
 
 impl Store {
-    /// Opens the store in `folder`, which is made when it is not there.
+    /// Opens a store that only this process can read, for tests. `folder` is made when it is not there.
     ///
     /// # Errors
     /// When the database cannot be opened, or holds what this build does not read.
     pub fn open(folder: &Path) -> Result<Store, StoreError> {
-        Store::open_with(folder, Limits::default())
+        Store::open_with(folder, &Cipher::ephemeral(), Limits::default())
     }
 
-    /// As `open`, with other limits.
+    /// As `open`, with a key and limits.
     ///
     /// # Errors
     /// As `open`.
-    pub fn open_with(folder: &Path, limits: Limits) -> Result<Store, StoreError> {
+    pub fn open_with(folder: &Path, cipher: &Cipher, limits: Limits) -> Result<Store, StoreError> {
         // Journal writes wait in memory for a flush: what a crash takes, the log brings again.
-        let db = Database::open(folder, |builder| builder.manual_journal_persist(true))?;
+        let db = Database::open(folder, cipher, |builder| {
+            builder.manual_journal_persist(true)
+        })?;
         let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
         let store = Store {
             shared: Shared {

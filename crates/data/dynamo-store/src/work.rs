@@ -49,8 +49,7 @@ impl<'a> Work<'a> {
         if let Some(staged) = self.rows.get(row) {
             return Ok(staged.clone());
         }
-        let found = self.inner.shared.rows.get(row)?;
-        Ok(found.map(|bytes| bytes.to_vec()))
+        Ok(self.inner.shared.rows.get(row)?)
     }
 
     pub(crate) fn put(&mut self, row: Vec<u8>, value: Vec<u8>) {
@@ -79,7 +78,7 @@ impl<'a> Work<'a> {
         let enough = limit.saturating_add(staged.len());
         for row in self.inner.shared.rows.range(from..to).take(enough) {
             let (key, value) = row.into_inner()?;
-            found.insert(key.to_vec(), value.to_vec());
+            found.insert(key.to_vec(), value);
         }
         for (row, value) in staged {
             match value {

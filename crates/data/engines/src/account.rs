@@ -1,16 +1,19 @@
 //! The unprivileged account that engines run as.
 //!
 //! PostgreSQL refuses to run as root. A node that runs as root gives its engines to a dedicated
-//! account; a node that runs as an ordinary user runs them as itself.
+//! account; a node that runs as an ordinary user runs them as itself. With a [`Confinement`], root gives each member's
+//! folder a user id of its own. The group stays the same: it lets engines pass through the node's folder.
 
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 use nix::unistd::{Gid, Uid, User};
 
+use crate::confine::{Confinement, Means, owners};
 use crate::durable;
 use crate::error::EngineError;
 
@@ -31,6 +34,7 @@ pub struct EngineAccount {
     uid: u32,
     gid: u32,
     switches: bool,
+    confinement: Option<Arc<Confinement>>,
 }
 
 impl EngineAccount {
@@ -55,12 +59,13 @@ impl EngineAccount {
                 uid: uid.as_raw(),
                 gid: Gid::effective().as_raw(),
                 switches: false,
+                confinement: None,
             });
         }
         let name = name.unwrap_or(DEFAULT_ACCOUNT);
         let user = match lookup(name, || User::from_name(name))? {
             Some(user) => user,
-            None => create(name)?,
+            None => create(name, &[])?,
         };
         if user.uid.is_root() {
             return Err(EngineError::Account {
@@ -73,6 +78,7 @@ impl EngineAccount {
             uid: user.uid.as_raw(),
             gid: user.gid.as_raw(),
             switches: true,
+            confinement: None,
         })
     }
 
@@ -89,7 +95,59 @@ impl EngineAccount {
                 uid: u32::MAX,
                 gid: u32::MAX,
                 switches: true,
+                confinement: None,
             }),
+        }
+    }
+
+    /// Confines the account's engines. Returns the means that apply.
+    pub fn confine(&mut self, mut confinement: Confinement) -> Means {
+        let resource = EngineAccount {
+            uid: owners::IDS.start,
+            ..self.clone()
+        };
+        // A folder above may let the shared account through as its owner, and nobody else.
+        confinement.means.accounts &=
+            self.switches && resource.can_reach(&confinement.node).is_ok();
+        self.confinement.insert(Arc::new(confinement)).means
+    }
+
+    pub(crate) fn confinement(&self) -> Option<&Confinement> {
+        self.confinement.as_deref()
+    }
+
+    /// Whether each resource has a user id of its own.
+    pub(crate) fn is_per_resource(&self) -> bool {
+        self.confinement()
+            .is_some_and(|confinement| confinement.means.accounts)
+    }
+
+    /// The account of the member in whose folder a path lies; for other paths, this one.
+    #[must_use]
+    pub fn of(&self, path: &Path) -> EngineAccount {
+        match self
+            .home_of(path)
+            .filter(|_| self.is_per_resource())
+            .map(owners::id_of)
+        {
+            Some(uid) => EngineAccount {
+                name: owners::name(uid),
+                uid,
+                ..self.clone()
+            },
+            None => self.clone(),
+        }
+    }
+
+    fn home_of<'p>(&self, path: &'p Path) -> Option<&'p Path> {
+        self.confinement()?.home_of(path)
+    }
+
+    /// Gives the member's folder in which a path lies to its account, if another one has it: as after an upgrade.
+    pub(crate) fn adopt(&self, path: &Path) -> io::Result<()> {
+        match self.home_of(path).zip(self.of(path).ids()) {
+            Some((home, owner)) => owners::adopt(home, owner),
+            None => Ok(()),
         }
     }
 
@@ -125,7 +183,7 @@ impl EngineAccount {
     /// Gives one file or folder to the account; a symbolic link itself, not what it points to.
     pub(crate) fn chown(&self, path: &Path) -> io::Result<()> {
         if self.switches {
-            std::os::unix::fs::lchown(path, Some(self.uid), Some(self.gid))?;
+            std::os::unix::fs::lchown(path, Some(self.of(path).uid), Some(self.gid))?;
         }
         Ok(())
     }
@@ -165,7 +223,13 @@ impl EngineAccount {
     pub fn make_private_dir(&self, path: &Path) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("make the folder {}", path.display()));
         make_open_dir(path).map_err(failed())?;
-        fs::set_permissions(path, fs::Permissions::from_mode(0o700)).map_err(failed())?;
+        self.adopt(path).map_err(failed())?;
+        // Resources pass through the folder that holds their own.
+        let holds_homes = self
+            .confinement()
+            .is_some_and(|of| of.means.accounts && path.parent() == Some(&of.node));
+        let mode = if holds_homes { 0o710 } else { 0o700 };
+        fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(failed())?;
         self.chown(path).map_err(failed())
     }
 
@@ -214,7 +278,7 @@ impl EngineAccount {
                     ));
                 }
             };
-            let wanted = if found.uid() == self.uid {
+            let wanted = if found.uid() == self.of(&absolute).uid {
                 EXECUTE_OWNER
             } else if found.gid() == self.gid {
                 EXECUTE_GROUP
@@ -261,8 +325,22 @@ fn lookup(
     })
 }
 
+/// Enters a resource's account into the host's user database, for an engine without mounts of its own. Programs ask for
+/// their user's name.
+pub(crate) fn register(uid: u32, gid: u32) -> Result<(), EngineError> {
+    // The log of last logins has a place for each id, and would seem to be hundreds of gigabytes.
+    let options = [
+        "--no-log-init",
+        "--uid",
+        &uid.to_string(),
+        "--gid",
+        &gid.to_string(),
+    ];
+    create(&owners::name(uid), &options).map(drop)
+}
+
 /// Makes the account, unless another node of this machine has done so meanwhile.
-fn create(name: &str) -> Result<User, EngineError> {
+fn create(name: &str, options: &[&str]) -> Result<User, EngineError> {
     let failed = |why: String| EngineError::Account {
         name: name.to_owned(),
         why,
@@ -276,6 +354,7 @@ fn create(name: &str) -> Result<User, EngineError> {
         return Ok(user);
     }
     let made = Command::new("useradd")
+        .args(options)
         .args([
             "--system",
             "--no-create-home",
@@ -305,6 +384,7 @@ mod tests {
             uid: 64_321,
             gid: 64_321,
             switches: true,
+            confinement: None,
         }
     }
 
@@ -338,6 +418,7 @@ mod tests {
             uid: 64_322,
             gid: 64_322,
             switches: true,
+            confinement: None,
         };
         assert!(other.can_reach(&members).is_ok());
         stranger().shut_out_others(&node).unwrap();

@@ -64,13 +64,24 @@ fn apply(parent: &Path, leaf: &Path, limits: &Limits) -> Result<(), Unlimited> {
         return Ok(());
     }
     parent::enable(parent)?;
+    // The group may be one that an earlier engine left, with other limits.
+    fs::write(leaf.join("memory.high"), "max")?;
     if let Some(cpu) = limits.cpu {
         fs::write(leaf.join("cpu.max"), cpu_max(cpu))?;
     }
-    if let Some(bytes) = limits.memory_bytes {
-        fs::write(leaf.join("memory.max"), bytes.to_string())?;
-    }
+    fs::write(
+        leaf.join("memory.max"),
+        limits
+            .memory_bytes
+            .map_or_else(|| "max".to_owned(), |bytes| bytes.to_string()),
+    )?;
     Ok(())
+}
+
+/// Changes a running engine's share. Above `memory.high` the kernel reclaims and slows it down, but kills nothing.
+pub(crate) fn grant(leaf: &Path, cpu: f64, memory_bytes: u64) -> io::Result<()> {
+    fs::write(leaf.join("cpu.max"), cpu_max(cpu))?;
+    fs::write(leaf.join("memory.high"), memory_bytes.to_string())
 }
 
 #[allow(

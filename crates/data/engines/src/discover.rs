@@ -62,6 +62,8 @@ pub struct PostgresInstall {
     bin: PathBuf,
     version: EngineVersion,
     asks_directories: bool,
+    /// The stamp of the server's program before it was asked for its version.
+    stamp: Option<(u64, i64, i64)>,
 }
 
 impl PostgresInstall {
@@ -104,6 +106,10 @@ impl PostgresInstall {
     /// # Errors
     /// As [`PostgresInstall::open`].
     pub fn look_again(&self) -> Result<PostgresInstall, EngineError> {
+        // A client may be waiting for this start, and asking the program takes tens of milliseconds.
+        if self.stamp.is_some() && self.stamp == self.place.stamp(&self.bin.join("postgres")) {
+            return Ok(self.clone());
+        }
         PostgresInstall::look(self.place.clone(), &self.bin)
     }
 
@@ -112,6 +118,7 @@ impl PostgresInstall {
         if let Some(missing) = PROGRAMS.iter().find(|name| !place.is_file(&bin.join(name))) {
             return Err(wrong(format!("`{}` has no {missing}", bin.display())));
         }
+        let stamp = place.stamp(&bin.join("postgres"));
         let text = said_by(&mut place.command(&bin.join("postgres"), &["--version"], &[]))
             .map_err(|error| wrong(format!("{}/postgres cannot be run: {error}", bin.display())))?;
         let version = parse_version(&text).ok_or_else(|| {
@@ -135,6 +142,7 @@ impl PostgresInstall {
             bin: bin.to_path_buf(),
             version,
             asks_directories: memchr::memmem::find(&program, OF_LDAP).is_some(),
+            stamp,
         })
     }
 
@@ -198,8 +206,8 @@ impl PostgresInstall {
     }
 
     /// What a program below a guard sees, with these folders of the host.
-    pub(crate) fn view(&self, shown: &[&Path]) -> Option<View> {
-        self.place.view(shown)
+    pub(crate) fn view(&self, shown: &[&Path]) -> View {
+        self.place.view(&[&self.program("postgres")], shown)
     }
 
     /// Where its programs lie.
@@ -312,6 +320,7 @@ mod tests {
             place: Place::default(),
             bin: prefix.path().join("bin"),
             version: found[0].version(),
+            stamp: None,
             asks_directories: true,
         };
         assert_eq!(elsewhere.has_library("pg_stat_statements"), None);

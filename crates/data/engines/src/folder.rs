@@ -125,6 +125,14 @@ impl EngineFolder {
         }
     }
 
+    /// An SQL server's certificate, with the authorities of those who may follow it.
+    pub(crate) fn sql_server_tls(&self) -> TlsFiles {
+        TlsFiles {
+            ca: self.root.join("tls/followers.crt"),
+            ..self.tls("server")
+        }
+    }
+
     /// A name that is this folder's own on this machine: of its control group, for example.
     pub(crate) fn short_name(&self) -> String {
         group_name(&self.root)
@@ -136,6 +144,9 @@ impl EngineFolder {
     /// [`EngineError::Unreachable`] names the folder above that shuts the account out;
     /// [`EngineError::Io`].
     pub(crate) fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+        account
+            .adopt(&self.root)
+            .map_err(EngineError::io("change the owner of the data"))?;
         account.can_reach(&self.root)?;
         for folder in [
             self.root.clone(),
@@ -171,7 +182,7 @@ impl EngineFolder {
             )));
         }
         fs::set_permissions(base, fs::Permissions::from_mode(0o711)).map_err(failed())?;
-        account.make_private_dir(&self.socket)
+        account.of(&self.root).make_private_dir(&self.socket)
     }
 }
 
@@ -196,7 +207,7 @@ pub fn remove_leftovers(root: &Path, account: &EngineAccount) -> io::Result<()> 
 }
 
 /// A short place for sockets that only this user can write to.
-fn socket_base(account: &EngineAccount) -> PathBuf {
+pub(crate) fn socket_base(account: &EngineAccount) -> PathBuf {
     if account.switches() {
         return PathBuf::from("/run/quorate");
     }

@@ -73,10 +73,30 @@ pub fn open_tar(file: &Path) -> io::Result<impl Read + use<>> {
 /// # Errors
 /// [`EngineError::Io`].
 pub fn hand_over(folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
+    refuse_links(folder).map_err(EngineError::io(format!("take over {}", folder.display())))?;
     account.chown_tree(folder)?;
     // The folder itself has the mode of the one that was packed.
     account.make_private_dir(folder)?;
     durable::sync_below(folder).map_err(EngineError::io(format!("sync {}", folder.display())))
+}
+
+/// A backup holds whatever its engine sent. A link in it would lead this process out of the folder later.
+fn refuse_links(folder: &Path) -> io::Result<()> {
+    let mut waiting = vec![folder.to_path_buf()];
+    while let Some(folder) = waiting.pop() {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let kind = entry.file_type()?;
+            if kind.is_symlink() {
+                return Err(io::Error::other(format!(
+                    "{} is a symbolic link",
+                    entry.path().display()
+                )));
+            }
+            waiting.extend(kind.is_dir().then(|| entry.path()));
+        }
+    }
+    Ok(())
 }
 
 /// Bytes of the files below a folder; those that vanish meanwhile count for nothing.
@@ -99,6 +119,15 @@ pub fn bytes_below(folder: &Path) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_backup_with_a_link_is_refused() {
+        let place = tempfile::tempdir().unwrap();
+        fs::create_dir(place.path().join("base")).unwrap();
+        std::os::unix::fs::symlink("elsewhere", place.path().join("base/link")).unwrap();
+        let refused = hand_over(place.path(), &EngineAccount::resolve(None).unwrap());
+        assert!(refused.unwrap_err().to_string().contains("symbolic link"));
+    }
 
     #[test]
     fn a_folder_comes_back_as_it_was() {

@@ -71,16 +71,8 @@ pub struct RunningMemcached {
     socket: Option<PathBuf>,
 }
 
-/// What a server tells of itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct MemcachedStats {
-    /// Items.
-    pub items: u64,
-    /// Bytes of items.
-    pub bytes: u64,
-    /// Connections.
-    pub connections: u64,
-}
+/// The whole numbers of a server's `stats`, by their names.
+pub type MemcachedStats = std::collections::BTreeMap<String, u64>;
 
 impl MemcachedServer {
     /// A server on the folder at `root`. Touches nothing.
@@ -117,7 +109,11 @@ impl MemcachedServer {
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,
-            view: self.host.install.place.view(&self.folder.shown()),
+            view: self
+                .host
+                .install
+                .place
+                .view(&[&self.host.install.program], &self.folder.shown()),
         })
         .await?;
         let running = RunningMemcached {
@@ -244,13 +240,7 @@ async fn ask_stats(stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<Me
         match (words.next(), words.next(), words.next()) {
             (Some("END"), _, _) => return Ok(stats),
             (Some("STAT"), Some(name), Some(value)) => {
-                let value = value.parse().unwrap_or(0);
-                match name {
-                    "curr_items" => stats.items = value,
-                    "bytes" => stats.bytes = value,
-                    "curr_connections" => stats.connections = value,
-                    _ => {}
-                }
+                stats.extend(value.parse().ok().map(|value| (name.to_owned(), value)));
             }
             _ => return Err(io::Error::from(io::ErrorKind::InvalidData)),
         }

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
@@ -21,6 +21,7 @@ use crate::guard::{GuardExit, GuardPipe, GuardProgram, GuardedCommand, Signal};
 use crate::logtail::LogTail;
 use crate::root::View;
 use crate::strays;
+use crate::usage::Usage;
 
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,8 +73,8 @@ pub(crate) struct Launch<'a> {
     pub(crate) listen: SocketAddr,
     /// What it stops in order by.
     pub(crate) stop: Signal,
-    /// The file system that it sees; none when it is the host's.
-    pub(crate) view: Option<View>,
+    /// The file system that it sees.
+    pub(crate) view: View,
 }
 
 /// A started engine, whichever it is.
@@ -88,6 +89,8 @@ pub struct EngineProcess {
     exit: watch::Receiver<Option<ExitKind>>,
     stop_asked: Arc<AtomicBool>,
     unlimited: Option<Unlimited>,
+    group: Option<PathBuf>,
+    started: Instant,
 }
 
 impl EngineProcess {
@@ -131,12 +134,13 @@ impl EngineProcess {
         let (tell, exit) = watch::channel(None);
         let stop_asked = Arc::new(AtomicBool::new(false));
         let (its_data, its_log, asked) = (data.clone(), log.clone(), Arc::clone(&stop_asked));
+        let its_group = group.clone();
         tokio::spawn(async move {
             let guard_exit = wait.wait().await;
             if guard_exit == GuardExit::GuardLost {
                 let _ = strays::sweep(&its_data).await;
             }
-            if let Some(group) = group {
+            if let Some(group) = its_group {
                 cgroup::remove(&group);
             }
             let kind = exit_kind(guard_exit, asked.load(Ordering::SeqCst), &its_log);
@@ -153,6 +157,8 @@ impl EngineProcess {
             exit,
             stop_asked,
             unlimited,
+            group,
+            started: Instant::now(),
         })
     }
 
@@ -166,6 +172,39 @@ impl EngineProcess {
     #[must_use]
     pub fn unlimited(&self) -> Option<&Unlimited> {
         self.unlimited.as_ref()
+    }
+
+    /// Gives it another share of processors and memory, where limits apply.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub async fn grant(&self, cpu: f64, memory_bytes: u64) -> Result<(), EngineError> {
+        let Some(group) = self.group.clone().filter(|_| self.unlimited.is_none()) else {
+            return Ok(());
+        };
+        blocking(move || cgroup::grant(&group, cpu, memory_bytes))
+            .await
+            .map_err(EngineError::io("change the engine's limits"))
+    }
+
+    /// Measures its processes.
+    ///
+    /// # Errors
+    /// [`EngineError::NotRunning`], [`EngineError::Io`].
+    pub async fn usage(&self) -> Result<Usage, EngineError> {
+        let (pid, group) = (
+            self.pid.ok_or_else(|| self.not_running())?,
+            self.group.clone(),
+        );
+        blocking(move || Usage::read(pid, group.as_deref()))
+            .await
+            .map_err(EngineError::io("measure the engine"))
+    }
+
+    /// When it was started.
+    #[must_use]
+    pub fn started(&self) -> Instant {
+        self.started
     }
 
     /// How the engine ended; `None` while it runs.

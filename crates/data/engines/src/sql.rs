@@ -20,6 +20,39 @@ pub struct TemporaryFiles {
     pub shared_bytes: u64,
 }
 
+/// A server's work, by its own statistics. Totals count from some moment in the past. An engine may lack a figure.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct Activity {
+    /// Users' sessions, with those that read changes from the log.
+    pub connections: f64,
+    /// Those that run a statement.
+    pub active: f64,
+    /// Those that wait for a lock.
+    pub blocked: f64,
+    /// Reads and writes that wait for the disk.
+    pub disk_queue: f64,
+    /// Rises when a user begins a session. It may dip while the administrator begins one.
+    pub sessions: f64,
+    /// The total of deadlocks.
+    pub deadlocks: Option<f64>,
+    /// The total of pages that were found in its cache.
+    pub hits: f64,
+    /// The total of pages that were read.
+    pub reads: f64,
+    /// The total time of those reads.
+    pub read_s: Option<f64>,
+    /// The total of pages that were written.
+    pub writes: Option<f64>,
+    /// The total time of those writes.
+    pub write_s: Option<f64>,
+    /// The size of a page.
+    pub page_bytes: f64,
+    /// PostgreSQL: the age of the oldest transaction id that is not frozen.
+    pub transaction_ids: Option<f64>,
+    /// InnoDB: undo logs that are not purged.
+    pub history_length: Option<f64>,
+}
+
 /// A running server. Errors are those of its statements, its process and its files.
 #[async_trait]
 pub trait SqlServer: Any + Send + Sync {
@@ -34,6 +67,9 @@ pub trait SqlServer: Any + Send + Sync {
 
     /// Ends it.
     async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError>;
+
+    /// Has it read its certificates again. Open connections go on.
+    async fn reload_certificates(&self) -> Result<(), EngineError>;
 
     /// How far it has taken its parameters.
     async fn settings_taken(&self) -> Result<SettingsTaken, EngineError>;
@@ -52,6 +88,9 @@ pub trait SqlServer: Any + Send + Sync {
 
     /// Hands on a client's cancel request where it does no harm. True if it did.
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError>;
+
+    /// Reads its statistics.
+    async fn activity(&self) -> Result<Activity, EngineError>;
 
     /// Measures the temporary files of all sessions.
     async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError>;

@@ -377,7 +377,7 @@ async fn memcached_answers_and_ends_with_its_owner() {
         is_fronted: false,
     };
     let running = server.start(&config, READY).await.unwrap();
-    assert_eq!(running.stats().await.unwrap().items, 0);
+    assert_eq!(running.stats().await.unwrap()["curr_items"], 0);
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     assert_eq!(
         running.process().stop(READY).await.unwrap(),

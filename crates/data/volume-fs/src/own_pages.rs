@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::{Bytes, BytesMut};
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
+use quorate_seal::ScratchPages;
 use quorate_volume::PagesError;
 
 /// The number of a write to an overlay.
@@ -25,7 +25,7 @@ pub(crate) struct OwnPage {
 }
 
 pub(crate) struct OwnPages {
-    file: File,
+    file: ScratchPages,
     page_bytes: usize,
     pub(crate) pages: BTreeMap<u64, OwnPage>,
     free: BTreeSet<u64>,
@@ -38,12 +38,14 @@ pub(crate) struct OwnPages {
 impl OwnPages {
     pub(crate) fn create(path: &Path, page_bytes: usize) -> io::Result<OwnPages> {
         Ok(OwnPages {
-            file: File::options()
-                .read(true)
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .open(path)?,
+            file: ScratchPages::new(
+                File::options()
+                    .read(true)
+                    .write(true)
+                    .create(true)
+                    .truncate(true)
+                    .open(path)?,
+            ),
             page_bytes,
             pages: BTreeMap::new(),
             free: BTreeSet::new(),
@@ -68,9 +70,7 @@ impl OwnPages {
         };
         let mut bytes = BytesMut::zeroed(self.page_bytes);
         if let Some(place) = own.place {
-            self.file
-                .read_exact_at(&mut bytes, self.offset(place))
-                .map_err(failed)?;
+            self.file.read(place, &mut bytes).map_err(failed)?;
         }
         Ok(Some(bytes.freeze()))
     }
@@ -90,9 +90,12 @@ impl OwnPages {
             .place_of(page)
             .or(self.free.first().copied())
             .unwrap_or(self.end);
-        self.file
-            .write_all_at(data, self.offset(place) + offset as u64)
-            .map_err(failed)?;
+        let mut whole = vec![0; self.page_bytes];
+        if data.len() < whole.len() {
+            self.file.read(place, &mut whole).map_err(failed)?;
+        }
+        whole[offset..offset + data.len()].copy_from_slice(data);
+        self.file.write(place, whole).map_err(failed)?;
         self.free.remove(&place);
         self.end = self.end.max(place + 1);
         self.note(page, Some(place));
@@ -134,7 +137,7 @@ impl OwnPages {
         let len = run.take_while(|(free, next)| *free == next).count() as u64;
         let how = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
         match fallocate(
-            &self.file,
+            self.file.file(),
             how,
             self.offset(first).cast_signed(),
             self.offset(len).cast_signed(),

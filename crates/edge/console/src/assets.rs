@@ -8,10 +8,10 @@ macro_rules! files {
 
 const FILES: &[(&str, &str)] = &files![
     "api.js",
+    "aws.js",
     "cards.js",
     "clock.js",
     "create.js",
-    "details.js",
     "dialog.js",
     "dom.js",
     "drill.js",
@@ -19,15 +19,40 @@ const FILES: &[(&str, &str)] = &files![
     "icon.svg",
     "index.html",
     "items.js",
+    "kinds/cache.js",
+    "kinds/cluster.js",
+    "kinds/database.js",
+    "kinds/instance.js",
+    "kinds/kinds.js",
+    "kinds/snapshots.js",
+    "kinds/table.js",
     "korean.js",
     "links.js",
+    "loaded.js",
     "logs.js",
     "main.js",
     "model.js",
+    "offers.js",
+    "pages.css",
+    "pages/admin.js",
+    "pages/backups.js",
+    "pages/change.js",
+    "pages/connect.js",
+    "pages/keys.js",
+    "pages/logs.js",
+    "pages/monitoring.js",
+    "pages/overview.js",
+    "pages/parameters.js",
+    "pages/query.js",
+    "pages/resources.js",
+    "parts.js",
     "picture.js",
     "plots.js",
+    "scripts.js",
+    "sign-in.js",
     "state.js",
     "style.css",
+    "task.js",
     "words.js",
 ];
 
@@ -49,12 +74,19 @@ mod tests {
 
     #[test]
     fn each_module_that_is_imported_is_there() {
-        let imports = FILES
-            .iter()
-            .flat_map(|(_, text)| text.split("from \"./").skip(1));
-        let names: Vec<&str> = imports.filter_map(|rest| rest.split('"').next()).collect();
-        assert!(names.contains(&"dom.js"));
-        assert!(names.iter().all(|name| find(name).is_some()), "{names:?}");
+        for (file, text) in FILES {
+            let folder = file.trim_end_matches(|letter| letter != '/');
+            for path in text
+                .split(" from \".")
+                .skip(1)
+                .filter_map(|rest| rest.split('"').next())
+            {
+                let name = path
+                    .strip_prefix("./")
+                    .map_or_else(|| format!("{folder}{}", &path[1..]), str::to_owned);
+                assert!(find(&name).is_some(), "{file} imports {name}");
+            }
+        }
     }
 
     /// The page's texts are English sentences inside calls of `t`, which are the keys of the Korean ones.

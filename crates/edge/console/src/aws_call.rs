@@ -9,6 +9,7 @@ use serde_json::Value;
 use quorate_base::{AccountId, RegionName};
 use quorate_wire::service::Call;
 
+use crate::console::KeyName;
 use crate::refusal::Refusal;
 
 /// The services that the console offers.
@@ -18,6 +19,12 @@ enum Api {
     Rds,
     ElastiCache,
     DynamoDb,
+    CloudTrail,
+    CloudWatch,
+    Iam,
+    #[serde(rename = "rds-data")]
+    RdsData,
+    SecretsManager,
 }
 
 /// An action with its parameters, in AWS's words.
@@ -36,21 +43,46 @@ impl AwsCall {
             Api::Rds => "rds",
             Api::ElastiCache => "elasticache",
             Api::DynamoDb => "dynamodb",
+            Api::CloudTrail => "cloudtrail",
+            Api::CloudWatch => "monitoring",
+            Api::Iam => "iam",
+            Api::RdsData => "rds-data",
+            Api::SecretsManager => "secretsmanager",
         }
     }
 
     /// The call as the front door would hand it to the service, had this key signed it.
-    pub(crate) fn signed_by(self, access_key: String, account: AccountId) -> Result<Call, Refusal> {
-        let mut headers = HeaderMap::new();
+    pub(crate) fn signed_by(
+        self,
+        (access_key, token): KeyName,
+        account: AccountId,
+    ) -> Result<Call, Refusal> {
+        let header_of = |text: String| {
+            HeaderValue::try_from(text)
+                .map_err(|_| Refusal::Unreadable("the action is no name".into()))
+        };
+        let (mut headers, mut target) = (HeaderMap::new(), String::from("/"));
+        if let Some(token) = token {
+            headers.insert("x-amz-security-token", header_of(token)?);
+        }
+        let mut json = |prefix: &str| {
+            headers.insert(
+                "x-amz-target",
+                header_of(format!("{prefix}.{}", self.action))?,
+            );
+            Ok::<_, Refusal>(("application/x-amz-json-1.0", self.parameters.to_string()))
+        };
         let (content_type, body) = match self.service {
             Api::Rds => self.form("2014-10-31")?,
             Api::ElastiCache => self.form("2015-02-02")?,
-            Api::DynamoDb => {
-                let target = HeaderValue::try_from(format!("DynamoDB_20120810.{}", self.action));
-                let target =
-                    target.map_err(|_| Refusal::Unreadable("the action is no name".into()));
-                headers.insert("x-amz-target", target?);
-                ("application/x-amz-json-1.0", self.parameters.to_string())
+            Api::Iam => self.form("2010-05-08")?,
+            Api::DynamoDb => json("DynamoDB_20120810")?,
+            Api::CloudTrail => json("CloudTrail_20131101")?,
+            Api::CloudWatch => json("GraniteServiceVersion20100801")?,
+            Api::SecretsManager => json("secretsmanager")?,
+            Api::RdsData => {
+                target += self.action.trim_end_matches("Statement");
+                ("application/json", self.parameters.to_string())
             }
         };
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -60,7 +92,7 @@ impl AwsCall {
             access_key,
             request_id: format!("console-{:016x}", rand::random::<u64>()),
             method: Method::POST,
-            target: String::from("/"),
+            target,
             headers,
             body: body.into(),
         })

@@ -14,8 +14,10 @@ use serde_json::json;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use quorate_base::{AccountId, Boxed, UnixMillis};
-use quorate_gateway::front_door::{AccessKeys, BrowserPages, PageBody};
+use quorate_base::{Boxed, UnixMillis};
+use quorate_gateway::front_door::{BrowserPages, PageBody};
+use quorate_iam::{Caller, Gate};
+use quorate_wire::access::{Effect, Operation, SecureTransport};
 use quorate_wire::service::Service;
 
 use crate::admission::{check_host, check_page};
@@ -25,7 +27,7 @@ use crate::board::Board;
 use crate::history::History;
 use crate::refusal::Refusal;
 use crate::sessions::Sessions;
-use crate::site::Site;
+use crate::site::{Action, Site};
 
 const PREFIX: &str = "/console/";
 /// Not a cookie: browsers send those to every port of a host, and with other pages' requests.
@@ -39,14 +41,27 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 /// An idle stream checks its session this often, and shows the browser that it lives.
 const BEAT_EVERY: Duration = Duration::from_secs(2);
 
+/// The action that shows the state of all resources.
+pub(crate) const VIEW: &str = "ViewConsole";
+
+/// An access key's id, and its session token.
+pub(crate) type KeyName = (String, Option<String>);
+
+/// A request of a browser.
+struct Visit {
+    session: String,
+    peer: SocketAddr,
+    is_secure: bool,
+}
+
 /// What a console is made of.
 pub struct ConsoleConfig {
     /// The regions.
     pub site: Arc<dyn Site>,
     /// The AWS services that the page calls.
     pub services: Vec<Arc<dyn Service>>,
-    /// A session ends with the access key that opened it.
-    pub keys: Arc<dyn AccessKeys>,
+    /// A session has the rights of the access key that opened it, and ends with that key.
+    pub gate: Arc<Gate>,
     /// Browsers in these networks are served, besides those on loopback.
     pub networks: Vec<IpNet>,
 }
@@ -57,7 +72,7 @@ pub struct Console(Arc<Shared>);
 
 struct Shared {
     config: ConsoleConfig,
-    sessions: Mutex<Sessions>,
+    sessions: Mutex<Sessions<KeyName>>,
     history: Mutex<History>,
     board: Board,
     /// Rings when a browser starts to watch.
@@ -105,7 +120,7 @@ impl Console {
         }
     }
 
-    fn sessions(&self) -> MutexGuard<'_, Sessions> {
+    fn sessions(&self) -> MutexGuard<'_, Sessions<KeyName>> {
         self.0.sessions.lock().expect("no holder panics")
     }
 
@@ -113,15 +128,40 @@ impl Console {
         self.0.history.lock().expect("no holder panics")
     }
 
-    pub(crate) fn issue_ticket(&self, access_key: String) -> String {
+    pub(crate) fn issue_ticket(&self, access_key: KeyName) -> String {
         self.sessions().issue(access_key, Instant::now())
     }
 
-    /// The access key and the account of a session.
-    fn user(&self, session: &str) -> Result<(String, AccountId), Refusal> {
-        let id = self.sessions().access_key(session, Instant::now())?;
-        let key = self.0.config.keys.find(&id).ok_or(Refusal::NoSession)?;
-        Ok((id, key.account))
+    fn user(&self, visit: &Visit) -> Result<Caller, Refusal> {
+        let (id, token) = self.sessions().access_key(&visit.session, Instant::now())?;
+        let key = self
+            .0
+            .config
+            .gate
+            .directory
+            .find(&id, token.as_deref())
+            .map_err(|_| Refusal::NoSession)?;
+        Ok(Caller {
+            key,
+            source: Some(visit.peer.ip()),
+            is_secure: visit.is_secure,
+        })
+    }
+
+    async fn permit(
+        &self,
+        visit: &Visit,
+        action: &str,
+        effect: Effect,
+        detail: &str,
+    ) -> Result<(), Refusal> {
+        let permitted = self
+            .0
+            .config
+            .gate
+            .permit(&self.user(visit)?, Operation::new(action, effect), detail)
+            .await;
+        permitted.map_err(|error| Refusal::Denied(error.message))
     }
 
     async fn route(
@@ -155,42 +195,61 @@ impl Console {
         }
         let session = request.headers.get(SESSION_HEADER);
         let session = session.and_then(|s| s.to_str().ok()).unwrap_or_default();
+        let visit = Visit {
+            session: session.to_owned(),
+            peer,
+            is_secure: request.extensions.get::<SecureTransport>().is_some(),
+        };
         if call == "watch" {
-            return self.watch(session.to_owned());
+            return self.watch(visit).await;
         }
-        Ok(self.call(call, session, body).await?.map(PageBody::Whole))
+        Ok(self.call(call, &visit, body).await?.map(PageBody::Whole))
     }
 
     async fn call(
         &self,
         call: &str,
-        session: &str,
+        visit: &Visit,
         body: &[u8],
     ) -> Result<Response<Bytes>, Refusal> {
         if call == "open" {
             let ticket: String = read(body)?;
             return Ok(ok(&self.sessions().open(&ticket, Instant::now())?));
         }
-        let (access_key, account) = self.user(session)?;
+        let caller = self.user(visit)?;
         let site = &self.0.config.site;
         match call {
             "close" => {
-                self.sessions().close(session);
+                self.sessions().close(&visit.session);
                 Ok(ok(&()))
             }
-            "aws" => self.call_aws(read(body)?, access_key, account).await,
+            "aws" => self.call_aws(read(body)?, caller, visit).await,
             "act" => {
                 // A browser that goes away must not stop a fault half way.
-                let (shared, action) = (self.0.clone(), read(body)?);
+                let (shared, action) = (self.0.clone(), read::<Action>(body)?);
+                self.permit(visit, "InjectFault", Effect::Change, &format!("{action:?}"))
+                    .await?;
                 let acting = async move { shared.config.site.act(action, &shared.board).await };
                 let acted = tokio::spawn(acting).await.expect("actions do not panic");
                 acted.map(|()| ok(&())).map_err(Refusal::Failed)
             }
             "logs" => {
+                self.permit(visit, "ReadLogs", Effect::Read, "").await?;
                 let logs = site.logs(&read::<String>(body)?).await;
                 Ok(ok(&logs.map_err(Refusal::Failed)?))
             }
-            "metric" => Ok(ok(self.history().of(&read::<String>(body)?)?)),
+            "backups" => {
+                self.permit(visit, VIEW, Effect::Read, "").await?;
+                let (region, id): (_, String) = read(body)?;
+                Ok(ok(&site
+                    .backups(&region, &id)
+                    .await
+                    .map_err(Refusal::Failed)?))
+            }
+            "metric" => {
+                self.permit(visit, VIEW, Effect::Read, "").await?;
+                Ok(ok(self.history().of(&read::<String>(body)?)?))
+            }
             _ => Err(Refusal::NotFound),
         }
     }
@@ -199,14 +258,16 @@ impl Console {
     async fn call_aws(
         &self,
         call: AwsCall,
-        access_key: String,
-        account: AccountId,
+        caller: Caller,
+        visit: &Visit,
     ) -> Result<Response<Bytes>, Refusal> {
         let mut services = self.0.config.services.iter();
         let service = services.find(|service| service.signing_name() == call.signing_name());
         let service = service.ok_or(Refusal::NotFound)?.clone();
-        let call = call.signed_by(access_key, account)?;
-        let answered = tokio::spawn(async move { service.call(call).await }).await;
+        let key = self.sessions().access_key(&visit.session, Instant::now())?;
+        let call = call.signed_by(key, caller.key.account.clone())?;
+        let gate = self.0.config.gate.clone();
+        let answered = tokio::spawn(async move { gate.call(&caller, &*service, call).await }).await;
         let answered = answered.map_err(|_| Refusal::Failed("The service failed.".into()))?;
         let body = String::from_utf8_lossy(answered.body());
         Ok(ok(
@@ -215,8 +276,8 @@ impl Console {
     }
 
     /// Server-sent events of the board, for as long as the session holds.
-    fn watch(&self, session: String) -> Result<Response<PageBody>, Refusal> {
-        self.user(&session)?;
+    async fn watch(&self, visit: Visit) -> Result<Response<PageBody>, Refusal> {
+        self.permit(&visit, VIEW, Effect::Read, "").await?;
         if self.0.board.readers() >= WATCHERS_MAX {
             return Err(Refusal::TooManyWatchers);
         }
@@ -231,7 +292,12 @@ impl Console {
                     Ok(None) => return,
                     Err(_) => Bytes::from_static(b":\n\n"),
                 };
-                if console.user(&session).is_err() || sender.send(piece).await.is_err() {
+                if console
+                    .permit(&visit, VIEW, Effect::Read, "")
+                    .await
+                    .is_err()
+                    || sender.send(piece).await.is_err()
+                {
                     return;
                 }
             }

@@ -12,7 +12,7 @@ const KEPT_MS: u64 = 3_600_000;
 /// Of one metric. A plot cannot show more anyway.
 const SERIES_MAX: usize = 100;
 
-const PLOTTED: [&str; 10] = [
+const PLOTTED: [&str; 14] = [
     "quorate_node_alive",
     "quorate_member_lag_milliseconds",
     "quorate_member_lag_bytes",
@@ -23,7 +23,13 @@ const PLOTTED: [&str; 10] = [
     "quorate_dynamodb_requests_total",
     "quorate_dynamodb_partition_lag_entries",
     "quorate_dynamodb_replication_latency_milliseconds",
+    "CPUUtilization",
+    "DatabaseConnections",
+    "FreeableMemory",
+    "ServerlessDatabaseCapacity",
 ];
+/// The family that holds CloudWatch's metrics. They are plotted under their own names.
+const CLOUDWATCH: &str = "quorate_cloudwatch_last_average_value";
 
 /// One metric's samples by their labels, oldest first.
 type Series = BTreeMap<String, VecDeque<(UnixMillis, f64)>>;
@@ -69,6 +75,10 @@ impl History {
 fn sample(line: &str) -> Option<(&str, &str, f64)> {
     let (series, value) = line.rsplit_once(' ')?;
     let (name, labels) = series.split_once('{').unwrap_or((series, ""));
+    let (name, labels) = match labels.split_once("metric=\"") {
+        Some((_, rest)) if name == CLOUDWATCH => rest.split_once("\",")?,
+        _ => (name, labels),
+    };
     Some((name, labels.trim_end_matches('}'), value.parse().ok()?))
 }
 
@@ -88,6 +98,16 @@ mod tests {
         assert_eq!(Vec::from_iter(alive.keys()), ["node=\"b\""]);
         let unknown = history.of("other").unwrap_err().to_string();
         assert!(unknown.contains("`other`") && unknown.contains("quorate_node_alive"));
+    }
+
+    #[test]
+    fn a_metric_of_cloudwatch_has_its_own_name() {
+        let line =
+            format!(r#"{CLOUDWATCH}{{region="r",metric="CPUUtilization",dimensions="a=b"}} 7"#);
+        assert_eq!(
+            sample(&line),
+            Some(("CPUUtilization", r#"dimensions="a=b""#, 7.0))
+        );
     }
 
     #[test]

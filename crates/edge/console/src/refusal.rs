@@ -25,6 +25,9 @@ pub(crate) enum Refusal {
     UnknownMetric { name: String, known: String },
     #[error("The console has no such page.")]
     NotFound,
+    /// The policies' sentence.
+    #[error("{0}")]
+    Denied(String),
     /// The site's own sentence.
     #[error("{0}")]
     Failed(String),
@@ -40,6 +43,7 @@ impl Refusal {
             Refusal::TooManyWatchers => (StatusCode::TOO_MANY_REQUESTS, "too-many-watchers"),
             Refusal::Unreadable(_) => (StatusCode::BAD_REQUEST, "unreadable"),
             Refusal::UnknownMetric { .. } => (StatusCode::NOT_FOUND, "unknown-metric"),
+            Refusal::Denied(_) => (StatusCode::FORBIDDEN, "denied"),
             Refusal::NotFound => (StatusCode::NOT_FOUND, "not-found"),
             Refusal::Failed(_) => (StatusCode::CONFLICT, "failed"),
         }

@@ -18,10 +18,10 @@ const GRANTS_MAX: usize = 256;
 
 /// Tokens, each with its end and the access key that it stands for.
 #[derive(Default)]
-struct Grants(BTreeMap<[u8; 32], (Instant, String)>);
+struct Grants<K>(BTreeMap<[u8; 32], (Instant, K)>);
 
-impl Grants {
-    fn grant(&mut self, access_key: String, until: Instant) -> String {
+impl<K> Grants<K> {
+    fn grant(&mut self, access_key: K, until: Instant) -> String {
         if self.0.len() >= GRANTS_MAX {
             let oldest = self.0.iter().min_by_key(|(_, (until, _))| *until);
             let oldest = *oldest.expect("the map is full").0;
@@ -39,14 +39,14 @@ fn digest(token: &str) -> [u8; 32] {
 
 /// All tickets and sessions of one gateway. They end with its process.
 #[derive(Default)]
-pub(crate) struct Sessions {
-    tickets: Grants,
-    sessions: Grants,
+pub(crate) struct Sessions<K> {
+    tickets: Grants<K>,
+    sessions: Grants<K>,
 }
 
-impl Sessions {
+impl<K: Clone> Sessions<K> {
     /// A ticket for the holder of an access key.
-    pub(crate) fn issue(&mut self, access_key: String, now: Instant) -> String {
+    pub(crate) fn issue(&mut self, access_key: K, now: Instant) -> String {
         self.tickets.grant(access_key, now + TICKET_LIFE)
     }
 
@@ -59,7 +59,7 @@ impl Sessions {
     }
 
     /// The access key that a session acts with.
-    pub(crate) fn access_key(&self, token: &str, now: Instant) -> Result<String, Refusal> {
+    pub(crate) fn access_key(&self, token: &str, now: Instant) -> Result<K, Refusal> {
         match self.sessions.0.get(&digest(token)) {
             Some((until, key)) if now < *until => Ok(key.clone()),
             _ => Err(Refusal::NoSession),
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn a_ticket_opens_one_session_and_both_expire() {
-        let (mut all, now) = (Sessions::default(), Instant::now());
+        let (mut all, now) = (Sessions::<String>::default(), Instant::now());
         let (ticket, late) = (all.issue("key".into(), now), all.issue("key".into(), now));
         assert_eq!(all.access_key(&ticket, now), Err(Refusal::NoSession));
         let session = all.open(&ticket, now).unwrap();
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn the_oldest_ticket_makes_room() {
-        let (mut all, now) = (Sessions::default(), Instant::now());
+        let (mut all, now) = (Sessions::<String>::default(), Instant::now());
         let after = |ms: usize| now + Duration::from_millis(ms as u64);
         let tickets: Vec<String> = (0..=GRANTS_MAX)
             .map(|ms| all.issue("key".into(), after(ms)))

@@ -17,6 +17,13 @@ pub trait Site: Send + Sync {
     /// The ends of the logs of a node or a resource.
     fn logs<'a>(&'a self, of: &'a str) -> Boxed<'a, Result<Vec<LogTail>, String>>;
 
+    /// The rows of `quorate backups` for the resources of this name. AWS's APIs tell neither gaps nor trial restores.
+    fn backups<'a>(
+        &'a self,
+        region: &'a RegionName,
+        id: &'a str,
+    ) -> Boxed<'a, Result<serde_json::Value, String>>;
+
     /// The page of `/metrics`. Figures that are costly to get may be missing unless somebody `is_interested`.
     fn metrics(&self, is_interested: bool) -> String;
 }

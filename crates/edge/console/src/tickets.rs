@@ -5,10 +5,12 @@ use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use quorate_wire::access::{Depth, Effect, Need, Needs, Operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Answer, Call, Service};
+use quorate_wire::sigv4::session_token;
 
-use crate::console::{Console, json_answer};
+use crate::console::{Console, VIEW, json_answer};
 use crate::sessions::TICKET_LIFE;
 
 /// The service that the call is signed for.
@@ -28,9 +30,18 @@ impl Service for Console {
         SIGNING_NAME
     }
 
+    fn operation(&self, _: &Call) -> Option<Operation> {
+        Some(Operation::new("ConsoleLogin", Effect::DataRead))
+    }
+
+    fn needs<'a>(&'a self, _: &'a Call, _: Depth) -> Needs<'a> {
+        Box::pin(async { Ok(vec![Need::new(format!("quorate:{VIEW}"), "*")]) })
+    }
+
     fn call(&self, call: Call) -> Answer<'_> {
         let ticket = Ticket {
-            ticket: self.issue_ticket(call.access_key),
+            ticket: self
+                .issue_ticket((call.access_key, session_token(&call.target, &call.headers))),
             valid_s: TICKET_LIFE.as_secs(),
         };
         Box::pin(std::future::ready(json_answer(StatusCode::OK, &ticket)))

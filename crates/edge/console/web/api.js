@@ -36,13 +36,13 @@ async function post(name, question, signal) {
   /** @type {Record<string, string>} */
   const known = {
     "ticket-expired": t("This link has expired or was used already. Run quorate console for a new one."),
-    "no-session": t("This browser has no session, or its session has ended. Run quorate console for a link."),
+    "no-session": t("This browser has no session, or its session has ended."),
   };
   throw new Refusal(code, known[code] ?? message);
 }
 
 /**
- * @param {"act" | "aws" | "close" | "logs" | "metric" | "open"} name
+ * @param {"act" | "aws" | "backups" | "close" | "logs" | "metric" | "open"} name
  * @param {unknown} question
  * @returns {Promise<any>}
  */
@@ -76,34 +76,4 @@ export async function watch(take, began) {
     rest = events.pop() ?? "";
     events.filter((event) => event.startsWith("data: ")).forEach((event) => take(JSON.parse(event.slice(6))));
   }
-}
-
-/**
- * An action of RDS or ElastiCache.
- * @param {string} region
- * @param {"rds" | "elasticache"} service
- * @param {string} action
- * @param {Record<string, string>} parameters
- */
-export async function query(region, service, action, parameters) {
-  const { ok, body } = await call("aws", { region, service, action, parameters });
-  const answer = new DOMParser().parseFromString(body, "text/xml");
-  if (ok) return answer;
-  const [code, message] = ["Code", "Message"].map((name) => answer.querySelector(name)?.textContent ?? "");
-  throw new Refusal(code, `${message} (${code})`);
-}
-
-/**
- * An operation of DynamoDB.
- * @param {string} region
- * @param {string} action
- * @param {object} parameters
- * @returns {Promise<any>}
- */
-export async function dynamodb(region, action, parameters) {
-  const { ok, body } = await call("aws", { region, service: "dynamodb", action, parameters });
-  const answer = JSON.parse(body);
-  if (ok) return answer;
-  const code = String(answer.__type).replace(/.*#/, "");
-  throw new Refusal(code, `${answer.message ?? answer.Message} (${code})`);
 }

@@ -1,10 +1,10 @@
 // One resource, drawn across the three zones.
 
 import { clockOf } from "./clock.js";
-import { openDetails } from "./details.js";
 import { button, h } from "./dom.js";
 import { openItems } from "./items.js";
 import { zoneOf } from "./model.js";
+import { href, resourceLink } from "./parts.js";
 import { now, part } from "./state.js";
 import { bytes, number, t, term } from "./words.js";
 
@@ -71,7 +71,9 @@ function head(resource) {
     h("span", { class: "quiet" }, about.join(" · ")),
     h("span", { class: "grows" }, clock(resource)),
     table && button(t("Items"), () => openItems(region, id), { "aria-label": t("Items of {name}", { name: id }) }),
-    button(t("Details"), () => openDetails(region, outline), { "aria-label": t("Details of {name}", { name: id }) }),
+    button(t("Details"), () => (location.hash = href("resources", region, outline.kind, id)), {
+      "aria-label": t("Details of {name}", { name: id }),
+    }),
   );
 }
 
@@ -109,9 +111,7 @@ function inZones(zones, things, draw) {
  * @param {string} region
  */
 function chip({ name, role, node, isUp, leads, note, of }, region) {
-  const named = of
-    ? button(name, () => openDetails(region, of), { "class": "link", "aria-label": t("Details of {name}", { name }) })
-    : name;
+  const named = of ? resourceLink(region, of.kind, of.id) : name;
   const kind = `chip${leads ? " leads" : ""}${isUp ? "" : " off"}`;
   return h(
     "div",
@@ -153,7 +153,7 @@ function volumeLanes({ log, groups }, zones, isUp) {
     const largest = Math.max(1, ...segments.map((/** @type {any} */ one) => one.bytes ?? 0));
     const scale = 2 ** Math.ceil(Math.log2(largest));
     const sound = segments.filter((/** @type {any} */ one) => one.health === "sound" && isUp(one.node)).length;
-    const title = t("Protection group {group} · {sound} of 6 segments sound · a write needs 4", { group, sound });
+    const title = t("Protection group {group} · {sound} of 6 segments healthy · a write needs 4", { group, sound });
     return h(
       "div",
       {},

@@ -7,7 +7,8 @@ import { t } from "./words.js";
 /** @typedef {{leader?: string, began?: number, ended?: number}} Clock */
 
 /** A resource in one of these states is not meant to take writes. */
-const AT_REST = ["creating", "deleting", "stopping", "stopped", "starting", "failed"];
+const LOCKED = ["inaccessible-encryption-credentials", "inaccessible-encryption-credentials-recoverable"];
+const AT_REST = ["creating", "deleting", "stopping", "stopped", "starting", "failed", ...LOCKED];
 
 /** @type {Map<string, Clock>} */
 const clocks = new Map();

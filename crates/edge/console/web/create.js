@@ -1,186 +1,169 @@
-// Creates a resource. Each field is named as in AWS's API.
+// The forms that create resources. A resource's own page adds replicas to it.
 
-import { dynamodb, query } from "./api.js";
+import { caches, rds, tables } from "./aws.js";
 import { openDialog } from "./dialog.js";
-import { form, h, input, select } from "./dom.js";
-import { announce, regionNames } from "./state.js";
+import { h, select } from "./dom.js";
+import { withMembers } from "./kinds/cluster.js";
+import { KINDS } from "./kinds/kinds.js";
+import {
+  cacheVersions,
+  capacityFields,
+  classField,
+  databaseVersions,
+  engineFields,
+  nameField,
+  nodeTypeField,
+} from "./offers.js";
+import { href, row } from "./parts.js";
+import { regionNames } from "./state.js";
+import { taskForm } from "./task.js";
 import { t } from "./words.js";
 
-/**
- * A field has a text to begin with, or a list of choices. A name that ends in `?` may stay empty.
- * @typedef {Record<string, string>} Values
- * @typedef {{title: string, action: string, fields: Record<string, string | string[]>,
- *   create: (region: string, action: string, values: Values) => Promise<unknown>}} Kind
- */
+/** @typedef {import("./task.js").Values} Values */
 
-const MASTER = { "MasterUsername": "app", "MasterUserPassword?": "" };
+const MASTER = {
+  MasterUsername: { label: t("Master user"), value: "app" },
+  MasterUserPassword: { label: t("Password"), type: "password", empty: t("Empty: RDS manages it as a secret") },
+  BackupRetentionPeriod: { label: t("Days to keep backups"), value: 7 },
+  StorageEncrypted: { label: t("Encrypt stored data"), value: false },
+};
+const DATABASE = { label: t("First database"), value: "app", empty: "" };
+const KEY_TYPES = () => ({ S: t("String"), N: t("Number"), B: t("Binary") });
 
-/** @returns {Kind[]} */
-function kinds() {
-  return [
-    {
-      title: t("RDS: DB instance"),
-      action: "CreateDBInstance",
+/** @type {(values: Values) => Values} */
+const withPassword = (values) => (values.MasterUserPassword ? values : { ...values, ManageMasterUserPassword: true });
+
+/** @type {Record<string, (region: string) => Omit<import("./task.js").Task, "title">>} The first field is the name. */
+const FORMS = {
+  "instance": (region) => ({
+    fields: {
+      DBInstanceIdentifier: nameField(),
+      ...engineFields(region, databaseVersions, ["postgres", "mysql", "mariadb"]),
+      DBInstanceClass: classField(region, "db.t3.micro"),
+      AllocatedStorage: { label: t("Storage in GiB"), value: 20 },
+      DBName: DATABASE,
+      ...MASTER,
+      MultiAZ: { label: t("Multi-AZ: a standby in another zone"), value: true },
+    },
+    calls: (values) => [rds("CreateDBInstance", withPassword(values))],
+  }),
+  "multi-az-cluster": (region) => ({
+    fields: {
+      DBClusterIdentifier: nameField(),
+      ...engineFields(region, databaseVersions, ["postgres", "mysql"]),
+      DBClusterInstanceClass: classField(region, "db.m6gd.large", null, (option) => option.SupportsClusters === "true"),
+      AllocatedStorage: { label: t("Storage in GiB"), value: 100 },
+      DatabaseName: DATABASE,
+      ...MASTER,
+    },
+    calls: (values) => [rds("CreateDBCluster", { ...withPassword(values), StorageType: "gp3" })],
+  }),
+  "aurora": (region) => {
+    const { MinCapacity, MaxCapacity } = capacityFields({});
+    const when = (/** @type {Values} */ values) => values.DBInstanceClass === "db.serverless";
+    return {
       fields: {
-        "DBInstanceIdentifier": "",
-        "Engine": ["postgres", "mysql", "mariadb"],
-        "MultiAZ": ["true", "false"],
-        "DBInstanceClass": "db.t3.micro",
-        "AllocatedStorage": "20",
-        "DBName?": "app",
+        DBClusterIdentifier: nameField(),
+        ...engineFields(region, databaseVersions, ["aurora-postgresql", "aurora-mysql"]),
+        DBInstanceClass: classField(region, "db.t3.medium"),
+        MinCapacity: { ...MinCapacity, when },
+        MaxCapacity: { ...MaxCapacity, when },
+        readers: { label: t("Readers"), value: "1", choices: () => ["0", "1", "2"] },
+        DatabaseName: DATABASE,
         ...MASTER,
       },
-      create: rds,
-    },
-    {
-      title: t("RDS: read replica"),
-      action: "CreateDBInstanceReadReplica",
-      fields: { "DBInstanceIdentifier": "", "SourceDBInstanceIdentifier": "", "AvailabilityZone?": "" },
-      create: rds,
-    },
-    {
-      title: t("RDS: Multi-AZ DB cluster"),
-      action: "CreateDBCluster",
-      fields: {
-        "DBClusterIdentifier": "",
-        "Engine": ["postgres", "mysql"],
-        "DBClusterInstanceClass": "db.m6gd.large",
-        "AllocatedStorage": "100",
-        "StorageType": "gp3",
-        "DatabaseName?": "app",
-        ...MASTER,
+      calls: ({ DBInstanceClass, readers, MinCapacity, MaxCapacity, ...cluster }) => {
+        const ServerlessV2ScalingConfiguration = MaxCapacity == null ? null : { MinCapacity, MaxCapacity };
+        const create = rds("CreateDBCluster", { ...withPassword(cluster), ServerlessV2ScalingConfiguration });
+        return withMembers(create, { Engine: cluster.Engine, DBInstanceClass }, 1 + Number(readers));
       },
-      create: rds,
+    };
+  },
+  "table": () => ({
+    fields: {
+      TableName: nameField(),
+      HASH: { label: t("Partition key"), value: "id" },
+      HASH_TYPE: { label: t("Type of the partition key"), choices: KEY_TYPES },
+      RANGE: { label: t("Sort key"), empty: "" },
+      RANGE_TYPE: { label: t("Type of the sort key"), choices: KEY_TYPES, when: ({ RANGE }) => Boolean(RANGE) },
     },
-    {
-      title: t("Aurora: DB cluster with a writer and a reader"),
-      action: "CreateDBCluster",
-      fields: {
-        "DBClusterIdentifier": "",
-        "Engine": ["aurora-postgresql", "aurora-mysql"],
-        "DBInstanceClass": "db.t3.medium",
-        "DatabaseName?": "app",
-        ...MASTER,
-      },
-      create: aurora,
+    calls: (values) => {
+      const keys = ["HASH", "RANGE"].filter((type) => values[type]);
+      const KeySchema = keys.map((KeyType) => ({ AttributeName: values[KeyType], KeyType }));
+      const AttributeDefinitions = keys.map((type) => ({
+        AttributeName: values[type],
+        AttributeType: values[`${type}_TYPE`],
+      }));
+      return [
+        tables("CreateTable", {
+          TableName: values.TableName,
+          BillingMode: "PAY_PER_REQUEST",
+          KeySchema,
+          AttributeDefinitions,
+        }),
+      ];
     },
-    {
-      title: t("DynamoDB: table"),
-      action: "CreateTable",
-      fields: {
-        "TableName": "",
-        "HASH AttributeName": "id",
-        "HASH AttributeType": ["S", "N", "B"],
-        "RANGE AttributeName?": "",
-        "RANGE AttributeType": ["S", "N", "B"],
-      },
-      create: table,
+  }),
+  "replication-group": (region) => ({
+    fields: {
+      ReplicationGroupId: nameField(),
+      ...engineFields(region, cacheVersions, ["redis", "valkey"]),
+      CacheNodeType: nodeTypeField("cache.t3.micro"),
+      NumNodeGroups: { label: t("Shards"), value: 1 },
+      ReplicasPerNodeGroup: { label: t("Replicas of each shard"), value: 2 },
+      TransitEncryptionEnabled: { label: t("Require TLS"), value: false },
     },
-    {
-      title: t("DynamoDB: replica of a global table"),
-      action: "UpdateTable",
-      fields: { TableName: "", RegionName: regionNames()[1] ?? "" },
-      create: (region, action, { TableName, RegionName }) =>
-        dynamodb(region, action, { TableName, ReplicaUpdates: [{ Create: { RegionName } }] }),
+    calls: (values) => {
+      const AutomaticFailoverEnabled = values.ReplicasPerNodeGroup > 0 || values.NumNodeGroups > 1;
+      return [
+        caches("CreateReplicationGroup", {
+          ...values,
+          ReplicationGroupDescription: values.ReplicationGroupId,
+          AutomaticFailoverEnabled,
+        }),
+      ];
     },
-    {
-      title: t("ElastiCache: Redis or Valkey"),
-      action: "CreateReplicationGroup",
-      fields: {
-        ReplicationGroupId: "",
-        Engine: ["redis", "valkey"],
-        CacheNodeType: "cache.t3.micro",
-        NumNodeGroups: "1",
-        ReplicasPerNodeGroup: "2",
-        AutomaticFailoverEnabled: ["true", "false"],
-      },
-      create: (region, action, values) =>
-        query(region, "elasticache", action, { ReplicationGroupDescription: values.ReplicationGroupId, ...values }),
+  }),
+  "memcached": (region) => ({
+    fields: {
+      CacheClusterId: nameField(),
+      ...engineFields(region, cacheVersions, ["memcached"]),
+      CacheNodeType: nodeTypeField("cache.t3.micro"),
+      NumCacheNodes: { label: t("Nodes"), value: 3 },
     },
-    {
-      title: t("ElastiCache: Memcached"),
-      action: "CreateCacheCluster",
-      fields: {
-        CacheClusterId: "",
-        CacheNodeType: "cache.t3.micro",
-        NumCacheNodes: "3",
-        AZMode: ["cross-az", "single-az"],
-      },
-      create: (region, action, values) => query(region, "elasticache", action, { Engine: "memcached", ...values }),
+    calls: (values) => [
+      caches("CreateCacheCluster", { ...values, AZMode: values.NumCacheNodes > 1 ? "cross-az" : "single-az" }),
+    ],
+  }),
+  "serverless-cache": (region) => ({
+    fields: {
+      ServerlessCacheName: nameField(),
+      Engine: engineFields(region, cacheVersions, ["valkey", "redis", "memcached"]).Engine,
     },
-  ];
-}
-
-/** @type {Kind["create"]} */
-function rds(region, action, values) {
-  const isManaged = values.MasterUsername && !values.MasterUserPassword;
-  return query(region, "rds", action, isManaged ? { ...values, ManageMasterUserPassword: "true" } : values);
-}
-
-/** @type {Kind["create"]} */
-async function aurora(region, action, { DBInstanceClass, ...cluster }) {
-  const { DBClusterIdentifier, Engine } = cluster;
-  const created = await rds(region, action, cluster);
-  for (const number of [1, 2]) {
-    await rds(region, "CreateDBInstance", {
-      DBInstanceIdentifier: `${DBClusterIdentifier}-${number}`,
-      DBClusterIdentifier,
-      Engine,
-      DBInstanceClass,
-    });
-  }
-  return created;
-}
-
-/** @type {Kind["create"]} */
-function table(region, action, values) {
-  const keys = ["HASH", "RANGE"].filter((type) => values[`${type} AttributeName`]);
-  return dynamodb(region, action, {
-    TableName: values.TableName,
-    BillingMode: "PAY_PER_REQUEST",
-    KeySchema: keys.map((KeyType) => ({ AttributeName: values[`${KeyType} AttributeName`], KeyType })),
-    AttributeDefinitions: keys.map((type) => ({
-      AttributeName: values[`${type} AttributeName`],
-      AttributeType: values[`${type} AttributeType`],
-    })),
-  });
-}
-
-/** @param {[string, string | string[]]} field */
-function field([declared, start]) {
-  const name = declared.replace("?", "");
-  if (Array.isArray(start)) return select(name, start, { name });
-  if (name.endsWith("Password")) {
-    return input(name, {
-      name,
-      type: "password",
-      autocomplete: "new-password",
-      placeholder: t("Empty: RDS manages it as a secret"),
-    });
-  }
-  return input(name, { name, value: start, required: name === declared });
-}
+    calls: (values) => [caches("CreateServerlessCache", values)],
+  }),
+};
 
 export function openCreate() {
-  const [dialog, all, place] = [openDialog(t("Create a resource")), kinds(), h("div", { class: "fields" })];
-  const show = (/** @type {Kind} */ { action, fields, create }) => {
-    const submit = (/** @type {Values} */ { region, ...values }) =>
-      dialog.attempt(async () => {
-        await create(region, action, Object.fromEntries(Object.entries(values).filter(([, value]) => value !== "")));
-        announce(t("{action} was accepted.", { action }));
-        dialog.close();
-      });
-    const region = select(t("Region"), regionNames(), { name: "region" });
-    place.replaceChildren(
-      form(submit, region, Object.entries(fields).map(field), h("button", { class: "main" }, action)),
-    );
+  const [dialog, place, kinds] = [openDialog(t("Create a resource")), h("div"), Object.keys(FORMS)];
+  let [kind, region] = [kinds[0], regionNames()[0]];
+  const show = () => {
+    // The picture shows a new resource by itself.
+    const done = (/** @type {Values} */ values) => {
+      if (!["", "#picture"].includes(location.hash))
+        location.hash = href("resources", region, kind, Object.values(values)[0]);
+    };
+    place.replaceChildren(taskForm(dialog, region, { title: t("Create"), ...FORMS[kind](region), done }));
   };
-  const choice = select(
-    t("Kind"),
-    all.map(({ title }) => title),
-    { onchange: (event) => show(all[event.target.selectedIndex]) },
+  const choices = row(
+    select(
+      t("Kind"),
+      kinds.map((name) => KINDS[name].title),
+      { onchange: (event) => ((kind = kinds[event.target.selectedIndex]), show()) },
+    ),
+    select(t("Region"), regionNames(), { onchange: (event) => ((region = event.target.value), show()) }),
   );
-  show(all[0]);
-  dialog.body.append(choice, place);
-  choice.querySelector("select")?.focus();
+  show();
+  dialog.body.append(choices, place);
+  choices.querySelector("select")?.focus();
 }

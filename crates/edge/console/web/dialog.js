@@ -14,13 +14,23 @@ export function openDialog(title) {
   const close = () => element.close();
   const head = h("header", {}, h("h2", { id }, title), button(t("Close"), close));
   const element = /** @type {HTMLDialogElement} */ (h("dialog", { "aria-labelledby": id }, head, problem, body));
-  element.addEventListener("close", () => element.remove());
+  // Back and Forward leave the page that it belongs to.
+  addEventListener("popstate", close);
+  element.addEventListener("close", () => {
+    removeEventListener("popstate", close);
+    element.remove();
+  });
   document.body.append(element);
   element.showModal();
   let isBusy = false;
+  const complain = (/** @type {unknown} */ error) => {
+    problem.textContent = sentence(error);
+    problem.scrollIntoView({ block: "nearest" });
+  };
   return {
     body,
     close,
+    complain,
     /**
      * Does one thing at a time, and shows why it failed.
      * @param {() => Promise<unknown>} work
@@ -33,8 +43,7 @@ export function openDialog(title) {
       try {
         await work();
       } catch (error) {
-        problem.textContent = sentence(error);
-        problem.scrollIntoView({ block: "nearest" });
+        complain(error);
       } finally {
         isBusy = false;
         element.removeAttribute("aria-busy");

@@ -5,7 +5,7 @@
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => unknown)>} Properties */
 
 const SVG_TAGS = new Set(["svg", "circle", "line", "path", "text", "title"]);
-const HANDLERS = ["onclick", "onchange", "onsubmit"];
+const HANDLERS = ["onclick", "onchange", "oninput", "onsubmit"];
 
 /**
  * @param {string} tag
@@ -56,7 +56,8 @@ export function patch(shown, wanted) {
  */
 function update(kept, fresh) {
   for (const name of kept.getAttributeNames()) {
-    if (!fresh.hasAttribute(name)) kept.removeAttribute(name);
+    // The user opens and closes a `details`.
+    if (name !== "open" && !fresh.hasAttribute(name)) kept.removeAttribute(name);
   }
   for (const { name, value } of fresh.attributes) {
     if (kept.getAttribute(name) !== value) kept.setAttribute(name, value);
@@ -107,7 +108,7 @@ export function form(submit, ...children) {
 }
 
 /**
- * @param {string[]} heads
+ * @param {Child[]} heads
  * @param {Child[][]} rows
  */
 export function table(heads, rows) {
@@ -117,7 +118,7 @@ export function table(heads, rows) {
     h(
       "tr",
       {},
-      heads.map((text) => h("th", { scope: "col" }, text)),
+      heads.map((text) => (text ? h("th", { scope: "col" }, text) : h("td"))),
     ),
   );
   const body = h(

@@ -1,11 +1,12 @@
 // The events of RDS and ElastiCache.
 
-import { h, table } from "./dom.js";
+import { h } from "./dom.js";
+import { dateTime, listing, panel } from "./parts.js";
 import { part, regionNames } from "./state.js";
-import { language, t, timeOfDay } from "./words.js";
+import { t, timeOfDay } from "./words.js";
 
 /** @returns {{region: string, at: number, source: string, message: string}[]} Newest first. */
-function events() {
+export function events() {
   const all = regionNames().flatMap((region) =>
     (part(`live/events/${region}`) ?? []).map((/** @type {object} */ event) => ({ region, ...event })),
   );
@@ -24,15 +25,9 @@ export function eventList() {
 }
 
 export function eventsView() {
-  const rows = events().map(({ region, at, source, message }) => [
-    new Date(at).toLocaleString(language),
-    region,
-    source,
-    message,
-  ]);
-  const list =
-    rows.length > 0
-      ? table([t("Time"), t("Region"), t("Resource"), t("Message")], rows)
-      : t("Nothing has happened yet.");
-  return h("section", { class: "panel" }, h("h2", {}, t("Events")), list);
+  const rows = events().map(({ region, at, source, message }) => [dateTime(at), region, source, message]);
+  return panel(
+    t("Events"),
+    listing([t("Time"), t("Region"), t("Resource"), t("Message")], rows, t("Nothing has happened yet.")),
+  );
 }

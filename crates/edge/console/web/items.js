@@ -1,8 +1,8 @@
 // A DynamoDB table's items: scan, query, edit. Items stay in DynamoDB's JSON, which keeps all 38 digits of a number.
 
-import { dynamodb } from "./api.js";
+import { send, tables } from "./aws.js";
 import { openDialog } from "./dialog.js";
-import { button, form, h, input, select, table } from "./dom.js";
+import { button, form, h, input, patch, select, table } from "./dom.js";
 import { t } from "./words.js";
 
 /**
@@ -24,7 +24,7 @@ const NO_INDEX = "–";
  * @returns {Promise<Table>}
  */
 async function describe(region, TableName) {
-  const { Table } = await dynamodb(region, "DescribeTable", { TableName });
+  const { Table } = await send(region, tables("DescribeTable", { TableName }));
   const indexes = [...(Table.GlobalSecondaryIndexes ?? []), ...(Table.LocalSecondaryIndexes ?? [])];
   return {
     region,
@@ -44,7 +44,7 @@ async function describe(region, TableName) {
  * @param {Record<string, string>} values
  * @returns {[string, object]}
  */
-function request({ TableName, schemas, typeOf }, { index = NO_INDEX, hash, test, range }) {
+function request({ TableName, schemas, typeOf }, { index = NO_INDEX, hash, test, range, end }) {
   const common = {
     TableName,
     Limit: PAGE_ITEMS,
@@ -53,14 +53,14 @@ function request({ TableName, schemas, typeOf }, { index = NO_INDEX, hash, test,
   if (!hash && range) throw new Error(t("A query needs the partition key."));
   if (!hash) return ["Scan", common];
   const [hashKey, rangeKey] = (schemas.get(index) ?? []).map((key) => key.AttributeName);
-  if (range && !rangeKey) throw new Error(t("This table or index has no sort key."));
-  const second = test === "begins_with" ? "begins_with(#r, :r)" : `#r ${test} :r`;
+  const second = { begins_with: "begins_with(#r, :r)", between: "#r BETWEEN :r AND :e" }[test] ?? `#r ${test} :r`;
   const conditions = {
     KeyConditionExpression: range ? `#h = :h AND ${second}` : "#h = :h",
     ExpressionAttributeNames: { "#h": hashKey, ...(range && { "#r": rangeKey }) },
     ExpressionAttributeValues: {
       ":h": { [typeOf(hashKey)]: hash },
       ...(range && { ":r": { [typeOf(rangeKey)]: range } }),
+      ...(range && test === "between" && { ":e": { [typeOf(rangeKey)]: end } }),
     },
   };
   return ["Query", { ...common, ...conditions }];
@@ -92,27 +92,59 @@ export function openItems(region, name) {
      */
     async function show(values, ExclusiveStartKey) {
       const [action, parameters] = request(described, values);
-      const page = await dynamodb(region, action, { ...parameters, ExclusiveStartKey });
+      const page = await send(region, tables(action, { ...parameters, ExclusiveStartKey }));
       reload = () => show(values, ExclusiveStartKey);
       const next =
         page.LastEvaluatedKey &&
         button(t("Next page"), () => dialog.attempt(() => show(values, page.LastEvaluatedKey)));
-      const found = h("p", { role: "status" }, `${action}: ${t("{count} items", { count: page.Count })} `, next);
+      const found = h(
+        "p",
+        { role: "status" },
+        `${action}: ${page.Count === 1 ? t("1 item") : t("{count} items", { count: page.Count })} `,
+        next,
+      );
       results.replaceChildren(found, itemTable(described, page.Items, edit));
     }
     const edit = (/** @type {Item | undefined} */ item) => openEditor(described, item, () => dialog.attempt(reload));
-    const search = form(
-      (values) => dialog.attempt(() => show(values)),
-      described.schemas.size > 1 && select("IndexName", [...described.schemas.keys()], { name: "index" }),
-      input(t("Partition key"), { name: "hash", placeholder: t("Empty: all items") }),
-      select(t("Condition"), ["=", "<", "<=", ">", ">=", "begins_with"], { name: "test" }),
-      input(t("Sort key"), { name: "range" }),
-      h("button", { class: "main" }, t("Search")),
-      button(t("New item"), () => edit(undefined)),
+    const search = searchForm(described, (values) => dialog.attempt(() => show(values)));
+    dialog.body.append(
+      h(
+        "p",
+        {},
+        button(t("New item"), () => edit(undefined)),
+      ),
+      search,
+      results,
     );
-    dialog.body.append(search, results);
     await reload();
   });
+}
+
+/** @type {(table: Table, search: (values: Record<string, string>) => unknown) => HTMLElement} */
+function searchForm({ schemas }, search) {
+  const chosen = { index: NO_INDEX, test: "=" };
+  const choice = (/** @type {keyof chosen} */ name) => ({
+    name,
+    value: chosen[name],
+    onchange: (/** @type {any} */ event) => ((chosen[name] = event.target.value), patch(shown, draw())),
+  });
+  /** @returns {HTMLElement} */
+  const draw = () => {
+    const [hashKey, rangeKey] = (schemas.get(chosen.index) ?? []).map((key) => key.AttributeName);
+    return form(
+      search,
+      schemas.size > 1 && select(t("Index"), [...schemas.keys()], choice("index")),
+      input(`${t("Partition key")}: ${hashKey}`, { name: "hash", placeholder: t("Empty: all items") }),
+      rangeKey && [
+        select(t("Condition"), ["=", "<", "<=", ">", ">=", "begins_with", "between"], choice("test")),
+        input(`${t("Sort key")}: ${rangeKey}`, { name: "range" }),
+        chosen.test === "between" && input(t("Up to"), { name: "end" }),
+      ],
+      h("button", { class: "main" }, t("Search")),
+    );
+  };
+  const shown = draw();
+  return shown;
 }
 
 /**
@@ -140,7 +172,7 @@ function openEditor({ region, TableName, keys, typeOf }, listed, changed) {
   const Key = listed ? keyOf(listed) : Object.fromEntries(keys.map((key) => [key, { [typeOf(key)]: "" }]));
   const write = (/** @type {string} */ action, /** @type {() => object} */ parameters) =>
     dialog.attempt(async () => {
-      await dynamodb(region, action, { TableName, ...parameters() });
+      await send(region, tables(action, { TableName, ...parameters() }));
       dialog.close();
       changed();
     });
@@ -157,15 +189,15 @@ function openEditor({ region, TableName, keys, typeOf }, listed, changed) {
     });
   dialog.attempt(async () => {
     // An index may have listed only some of its attributes.
-    const item = listed ? (await dynamodb(region, "GetItem", { TableName, Key, ConsistentRead: true })).Item : Key;
+    const item = listed ? (await send(region, tables("GetItem", { TableName, Key, ConsistentRead: true }))).Item : Key;
     if (!item) throw new Error(t("This item has been deleted."));
     const text = h("textarea", { name: "json", rows: 16, spellcheck: "false" }, JSON.stringify(item, null, 2));
-    const remove = listed && button("DeleteItem", () => write("DeleteItem", () => ({ Key })), { class: "danger" });
+    const remove = listed && button(t("Delete item"), () => write("DeleteItem", () => ({ Key })), { class: "danger" });
     dialog.body.append(
       form(
         put,
         h("label", { class: "wide" }, h("span", {}, "DynamoDB JSON"), text),
-        h("button", { class: "main" }, "PutItem"),
+        h("button", { class: "main" }, t("Save")),
         remove,
       ),
     );

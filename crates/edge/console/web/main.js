@@ -7,8 +7,13 @@ import { button, h, patch } from "./dom.js";
 import { eventsView } from "./events.js";
 import { loadLogs, logsView } from "./logs.js";
 import { regionView } from "./model.js";
+import { adminView } from "./pages/admin.js";
+import { snapshotsView } from "./pages/backups.js";
+import { alarmsView } from "./pages/monitoring.js";
+import { resourcesView } from "./pages/resources.js";
 import { pictureView } from "./picture.js";
 import { loadMetrics, metricsView } from "./plots.js";
+import { signInView } from "./sign-in.js";
 import { attempt, redraw, regionNames, state } from "./state.js";
 import { language, sentence, t } from "./words.js";
 
@@ -16,12 +21,16 @@ const RECONNECT_MS = 1_000;
 const REFRESH_MS = 2_500;
 const TICK_MS = 100;
 
-/** @type {Record<string, {title: string, draw: () => HTMLElement, load?: () => Promise<void>}>} */
+/** @type {Record<string, {title: string, draw: (path: string[]) => import("./dom.js").Child, load?: () => Promise<void>}>} */
 const VIEWS = {
   picture: { title: t("Picture"), draw: pictureView },
+  resources: { title: t("Resources"), draw: resourcesView },
+  snapshots: { title: t("Snapshots"), draw: snapshotsView },
+  alarms: { title: t("Alarms"), draw: alarmsView },
   events: { title: t("Events"), draw: eventsView },
   logs: { title: t("Logs"), draw: logsView, load: loadLogs },
   metrics: { title: t("Metrics"), draw: metricsView, load: loadMetrics },
+  admin: { title: t("Administer"), draw: adminView },
 };
 
 /** Why this browser may see nothing. */
@@ -29,8 +38,16 @@ let locked = "";
 /** Why the picture is not live. */
 let offline = "";
 
+/** The parts of the page's address. `decodeURIComponent` would throw on a mistyped one. */
+function path() {
+  return location.hash
+    .slice(1)
+    .split("/")
+    .map((part) => new URLSearchParams(`part=${part}`).get("part") ?? "");
+}
+
 function viewName() {
-  const name = location.hash.slice(1);
+  const [name] = path();
   return Object.hasOwn(VIEWS, name) ? name : "picture";
 }
 
@@ -67,23 +84,6 @@ function setTheme(theme) {
   redraw();
 }
 
-function lockedView() {
-  return h(
-    "section",
-    { class: "panel lone" },
-    h("h2", {}, t("Open the console from a terminal")),
-    h("p", { role: "alert" }, locked),
-    h("pre", {}, "quorate console"),
-    h(
-      "p",
-      { class: "quiet" },
-      t("This address is also an AWS API endpoint. These commands point the aws command line and SDKs here:"),
-    ),
-    h("pre", {}, 'eval "$(quorate env)"'),
-    h("p", {}, h("a", { href: "/health" }, "health"), " · ", h("a", { href: "/metrics" }, "metrics")),
-  );
-}
-
 state.draw = () => {
   const notice = locked ? "" : offline || state.problem;
   const dismiss = state.problem && !offline && button(t("Close"), () => attempt(async () => {}));
@@ -96,7 +96,7 @@ state.draw = () => {
   const main = h(
     "main",
     { "data-key": locked ? "locked" : viewName(), "class": offline ? "stale" : "" },
-    locked ? lockedView() : VIEWS[viewName()].draw(),
+    locked ? signInView(locked) : regionNames().length > 0 && VIEWS[viewName()].draw(path().slice(1)),
   );
   patch(/** @type {Element} */ (document.getElementById("page")), h("div", {}, header(), problem, main));
 };

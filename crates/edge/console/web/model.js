@@ -83,7 +83,7 @@ function hasWriteQuorum({ groups }, isUp) {
 
 /** @param {Outline} outline */
 function isCache(outline) {
-  return ["replication-group", "cache-cluster", "memcached"].includes(outline.kind);
+  return ["replication-group", "cache-cluster", "serverless-cache", "memcached"].includes(outline.kind);
 }
 
 /**

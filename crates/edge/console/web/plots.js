@@ -2,12 +2,14 @@
 
 import { call } from "./api.js";
 import { h } from "./dom.js";
+import { dateTime } from "./parts.js";
 import { now } from "./state.js";
 import { bytes, number, t, timeOfDay } from "./words.js";
 
 /** @typedef {[number, number][]} Samples */
 
 const [WIDTH, HEIGHT, LEFT, TOP, BOTTOM] = [520, 150, 70, 8, 20];
+const SAME_DAY_MS = 12 * 3_600_000;
 /** As many as there are colours. */
 const LINES_MAX = 8;
 /** Samples come every five seconds; a line breaks where they are missing. */
@@ -29,6 +31,10 @@ function plots() {
     ["quorate_dynamodb_partition_lag_entries", t("Entries that DynamoDB's replicas lack"), count],
     ["quorate_dynamodb_replication_latency_milliseconds", t("Latency of global tables"), ms],
     ["quorate_relay_connections_open", t("Relayed connections"), count],
+    ["CPUUtilization", t("CPU use, in percent"), count],
+    ["DatabaseConnections", t("Database connections"), count],
+    ["FreeableMemory", t("Free memory"), bytes],
+    ["ServerlessDatabaseCapacity", t("Serverless capacity, in ACUs"), count],
   ];
 }
 
@@ -80,10 +86,10 @@ export function metricsView() {
  * @param {string} title
  * @param {(value: number) => string} format
  */
-function plot(all, title, format) {
+export function plot(all, title, format, gapMs = GAP_MS) {
   const peak = (/** @type {Samples} */ samples) => Math.max(...samples.map(([, value]) => value));
   const series = all.length > LINES_MAX ? [...all].sort(([, a], [, b]) => peak(b) - peak(a)).slice(0, LINES_MAX) : all;
-  const top = Math.max(1, ...series.map(([, samples]) => peak(samples)));
+  const top = Math.max(2, ...series.map(([, samples]) => peak(samples)));
   const last = now();
   const first = Math.min(last - 60_000, ...series.map(([, samples]) => samples[0][0]));
   const x = (/** @type {number} */ at) => (LEFT + ((at - first) / (last - first)) * (WIDTH - LEFT - 4)).toFixed(1);
@@ -92,7 +98,7 @@ function plot(all, title, format) {
     samples
       .map(
         ([at, value], index) =>
-          `${index > 0 && at - samples[index - 1][0] < GAP_MS ? "L" : "M"}${x(at)} ${y(value).toFixed(1)}h0`,
+          `${index > 0 && at - samples[index - 1][0] < gapMs ? "L" : "M"}${x(at)} ${y(value).toFixed(1)}h0`,
       )
       .join("");
   const rules = [0, top / 2, top].flatMap((value) => [
@@ -100,10 +106,13 @@ function plot(all, title, format) {
     h("text", { "x": LEFT - 6, "y": y(value) + 4, "text-anchor": "end" }, format(value)),
   ]);
   const times = [
-    h("text", { x: LEFT, y: HEIGHT - 2 }, timeOfDay(first)),
+    h("text", { x: LEFT, y: HEIGHT - 2 }, (last - first > SAME_DAY_MS ? dateTime : timeOfDay)(first)),
     h("text", { "x": WIDTH, "y": HEIGHT - 2, "text-anchor": "end" }, timeOfDay(last)),
   ];
-  const lines = series.map(([, samples], at) => h("path", { class: `series-${at}`, d: path(samples) }));
+  const lines = series.flatMap(([, samples], at) => [
+    h("path", { class: `series-${at}`, d: path(samples) }),
+    h("path", { class: `series-${at} newest`, d: path(samples.slice(-1)) }),
+  ]);
   const legend = series.map(([labels, samples], at) => {
     const name = [...labels.matchAll(/="([^"]*)"/g)].map(([, value]) => value).join(" · ") || title;
     const figures = t("last {last}, highest {peak}", {

@@ -29,6 +29,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             epoch: Epoch::FIRST,
             protocol: EndpointProtocol::Postgres,
             cluster: None,
+            draining: Vec::new(),
             direct: false,
         };
         catalog

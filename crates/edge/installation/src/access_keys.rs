@@ -3,21 +3,19 @@
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
-use rand::seq::IndexedRandom;
 
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Txn};
-use quorate_gateway::front_door::AccessKeyRecord;
+use quorate_iam::AccessKeyRecord;
 
 use crate::layout::Credentials;
 
 /// A new access key, in AWS's form: `AKIA` and 16 of A-Z and 2-7; 40 characters of base64's alphabet.
 pub fn generate() -> Credentials {
-    const ID: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-    const SECRET: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let (access_key_id, secret_access_key) = quorate_iam::generate_key();
     Credentials {
-        access_key_id: format!("AKIA{}", pick(ID, 16)),
-        secret_access_key: pick(SECRET, 40),
+        access_key_id,
+        secret_access_key,
     }
 }
 
@@ -57,18 +55,6 @@ pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
         access_key_id: id,
         secret_access_key: secret,
     }))
-}
-
-fn pick(from: &[u8], count: usize) -> String {
-    let mut random = rand::rng();
-    let mut one = || {
-        char::from(
-            *from
-                .choose(&mut random as &mut dyn rand::RngCore)
-                .expect("not empty"),
-        )
-    };
-    (0..count).map(|_| one()).collect()
 }
 
 /// Stores a key in a catalog, or gives the one that is there this secret.

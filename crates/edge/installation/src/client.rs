@@ -54,6 +54,26 @@ impl Call {
         }
     }
 
+    /// An operation of Application Auto Scaling.
+    pub fn scaling(operation: &str, body: &Value) -> Call {
+        Call {
+            service: "application-autoscaling",
+            content_type: "application/x-amz-json-1.1",
+            target: Some(format!("AnyScaleFrontendService.{operation}")),
+            body: body.to_string(),
+        }
+    }
+
+    /// `GetSecretValue`.
+    pub fn secret_value(arn: &str) -> Call {
+        Call {
+            service: "secretsmanager",
+            content_type: "application/x-amz-json-1.1",
+            target: Some(String::from("secretsmanager.GetSecretValue")),
+            body: serde_json::json!({ "SecretId": arn }).to_string(),
+        }
+    }
+
     /// The call that gets a ticket for the console.
     pub fn console_ticket() -> Call {
         Call {

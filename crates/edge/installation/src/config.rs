@@ -17,6 +17,7 @@ use quorate_dynamodb::routing::EventualReads;
 use quorate_rds::decide::storage::GrowthRules;
 
 use crate::address_range::AddressRange;
+use crate::data_key::KeySource;
 use crate::forward::Forward;
 
 const ENDPOINT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -35,6 +36,18 @@ pub struct Config {
     pub account_id: AccountId,
     /// Where the API listens.
     pub api: SocketAddr,
+    /// A PEM file with the API's certificate and its intermediates. Without one, the region's authority signs one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_certificate: Option<PathBuf>,
+    /// A PEM file with that certificate's private key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_key: Option<PathBuf>,
+    /// Further names of the API, for the region's certificate. `quorate env --tls` uses the first.
+    pub tls_names: Vec<String>,
+    /// The time between two of the region's certificates for the API.
+    pub tls_renew_every_ms: u64,
+    /// Whether plain HTTP from other hosts is refused.
+    pub tls_required: bool,
     /// Addresses and networks whose browsers the console serves, besides this host's.
     pub console_networks: Vec<AddressRange>,
     /// The address that endpoints share while they ask for different ports.
@@ -52,8 +65,21 @@ pub struct Config {
     pub endpoint_host: Option<String>,
     /// Whether the nearest version of an engine stands in for one that no host has.
     pub nearest_versions: bool,
+    /// Whether policies are enforced, only logged, or off. They are enforced by default, except in the mode for tests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policies: Option<quorate_iam::Enforcement>,
+    /// Whether Quorate answers IAM's calls also where `forward` has an endpoint for them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub own_iam: bool,
+    /// Whether changes of items and the Data API's calls leave audit records.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub audit_data_events: bool,
     /// The account that engines run as when Quorate is started as root; made when it is missing.
     pub engine_account: String,
+    /// Further files and folders that the host's engines may read, such as libraries outside of their installation.
+    pub engine_read_paths: Vec<PathBuf>,
+    /// Whether requests for encrypted databases and caches are refused while a node's file system cannot seal their files.
+    pub require_sealed_storage: bool,
     /// Folders with PostgreSQL's programs, besides Debian's and PATH.
     pub postgres_bin_dirs: Vec<PathBuf>,
     /// Folders with MariaDB's programs, besides Debian's and PATH.
@@ -102,6 +128,10 @@ pub struct Config {
     pub dynamodb_backup_every_ms: u64,
     /// The time between two checks of a node's copies against their checksums; 0: never.
     pub scrub_every_ms: u64,
+    /// Where this host's root key comes from. Without one, a node's data key lies readable in its folder.
+    pub root_key: Option<KeySource>,
+    /// The root key that `root_key` replaces, for one start.
+    pub former_root_key: Option<KeySource>,
     /// How long a node may stay away before its members of caches go elsewhere.
     pub cache_replace_after_ms: u64,
     /// How long a node may stay away before its segments of Aurora's volumes, and its readers, go elsewhere.
@@ -131,6 +161,11 @@ pub struct Config {
     /// fail there. Every node of a region must reach the same archive, and may write there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveConfig>,
+    /// The seconds that count as a minute for metrics, auto scaling and the pauses of Aurora Serverless. Tests shorten it.
+    pub scaling_minute_s: u64,
+    /// The URLs that alarms call, by the names of the SNS topics in their actions; `default` stands for all the rest.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub alarm_webhooks: BTreeMap<String, String>,
     /// The endpoints of other services, by their signing names; `default` stands for all the rest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub forward: BTreeMap<String, Forward>,
@@ -161,6 +196,11 @@ impl Default for Config {
         Config {
             account_id: AccountId::default(),
             api: SocketAddr::from((Ipv4Addr::LOCALHOST, 4566)),
+            tls_certificate: None,
+            tls_key: None,
+            tls_names: Vec::new(),
+            tls_renew_every_ms: 86_400_000,
+            tls_required: false,
             console_networks: Vec::new(),
             endpoint_address: ENDPOINT_ADDRESS,
             endpoint_addresses: None,
@@ -171,6 +211,8 @@ impl Default for Config {
             dns_stale_ms: 0,
             dns_failing_percent: 0,
             engine_account: String::from(quorate_engines::DEFAULT_ACCOUNT),
+            engine_read_paths: Vec::new(),
+            require_sealed_storage: false,
             postgres_bin_dirs: Vec::new(),
             mariadb_bin_dirs: Vec::new(),
             mysql_bin_dirs: Vec::new(),
@@ -191,6 +233,10 @@ impl Default for Config {
             dynamodb_stream_retention_ms: 86_400_000,
             dynamodb_backup_every_ms: 86_400_000,
             scrub_every_ms: 86_400_000,
+            root_key: None,
+            former_root_key: None,
+            scaling_minute_s: 60,
+            alarm_webhooks: BTreeMap::new(),
             cache_replace_after_ms: 60_000,
             aurora_replace_after_ms: 300_000,
             aurora_backup_every_ms: 5_000,
@@ -206,6 +252,9 @@ impl Default for Config {
             file: None,
             endpoint_host: None,
             nearest_versions: false,
+            policies: None,
+            own_iam: false,
+            audit_data_events: false,
             forward: BTreeMap::new(),
             is_for_tests: false,
             is_published: false,
@@ -249,6 +298,17 @@ impl Config {
                 .is_none_or(|host| is_name(host) || host.parse::<IpAddr>().is_ok()),
             "endpoint_host: must be a host name or an address, without a port"
         );
+        ensure!(
+            !self.engine_account.is_empty(),
+            "engine_account: must name an account"
+        );
+        self.validate_tls()?;
+        ensure!(
+            self.engine_read_paths
+                .iter()
+                .all(|path| path.is_absolute() && path.parent().is_some()),
+            "engine_read_paths: each must be an absolute path below /"
+        );
         self.validate_bounds()
     }
 
@@ -281,10 +341,16 @@ impl Config {
             "dynamodb_split_heat_reads, dynamodb_split_heat_writes: must be at least 10: a lower rate splits a \
              partition with each request"
         );
-        ensure!(
-            self.dynamodb_replace_after_ms >= 1_000,
-            "dynamodb_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
-        );
+        for (service, ms) in [
+            ("dynamodb", self.dynamodb_replace_after_ms),
+            ("cache", self.cache_replace_after_ms),
+            ("aurora", self.aurora_replace_after_ms),
+        ] {
+            ensure!(
+                ms >= 1_000,
+                "{service}_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
+            );
+        }
         ensure!(
             self.dynamodb_eventual_delay_ms <= 10_000,
             "dynamodb_eventual_delay_ms: must be at most 10000: with a longer delay a new leader takes too long to catch up"
@@ -294,20 +360,16 @@ impl Config {
             "dynamodb_stream_retention_ms: must be at least 1000: a shorter time removes records before they can be read"
         );
         ensure!(
-            self.cache_replace_after_ms >= 1_000,
-            "cache_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
-        );
-        ensure!(
-            self.aurora_replace_after_ms >= 1_000,
-            "aurora_replace_after_ms: must be at least 1000: a shorter time treats every node restart as a loss"
-        );
-        ensure!(
             self.backup_trial_every_ms == 0 || self.backup_trial_every_ms >= 1_000,
             "backup_trial_every_ms: must be at least 1000: a shorter time keeps nodes busy with trial restores"
         );
         ensure!(
             (1 << 20..=1 << 30).contains(&self.storage_gib_bytes),
             "storage_gib_bytes: must be between 1048576 and 1073741824 (one GiB)"
+        );
+        ensure!(
+            [1, 5, 10, 30, 60].contains(&self.scaling_minute_s),
+            "scaling_minute_s: must be 1, 5, 10, 30 or 60"
         );
         ensure!(
             self.aurora_backup_every_ms == 0 || self.aurora_backup_every_ms >= 500,
@@ -324,10 +386,6 @@ impl Config {
         ensure!(
             self.aurora_overlay_bytes >= 32 << 20,
             "aurora_overlay_bytes: must be at least 33554432: a smaller size restarts readers all the time"
-        );
-        ensure!(
-            !self.engine_account.is_empty(),
-            "engine_account: must name an account"
         );
         if let Some(archive) = &self.archive {
             archive.validate()?;

@@ -13,7 +13,7 @@ use quorate_wire::sigv4::Secret;
 
 use crate::config::Config;
 
-const OWN_SERVICES: [&str; 4] = ["dynamodb", "elasticache", "fis", "rds"];
+const OWN_SERVICES: [&str; 5] = ["dynamodb", "elasticache", "fis", "rds", "rds-data"];
 
 /// One endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

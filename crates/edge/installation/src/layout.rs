@@ -5,6 +5,7 @@
 //!   up.lock, up.sock, up.json     the running `quorate up`: lock, control socket, addresses
 //!   for-tests                     marks a folder of `quorate up --test`
 //!   credentials                   the first access key (secret)
+//!   ca-bundle-*.pem               the authorities that `quorate env` has clients trust
 //!   resolution.json               how this host finds the names of endpoints, once it was told
 //!   archive/                      snapshots, unless the configuration names another archive
 //!   archive.key                   seals the catalog's copies in the archive (secret)
@@ -15,7 +16,7 @@
 //!     ca                          the region's certificate authority (secret)
 //!     gateway                     the identity of this host's gateway (secret)
 //!     directory                   what has changed in the region since that was made
-//!     nodes/us-east-1a-1/         one node: identity (secret), directory, raft/, members/, node.log
+//!     nodes/us-east-1a-1/         one node: identity and data.key (secret), directory, raft/, members/, node.log
 //! ```
 
 use std::net::{IpAddr, SocketAddr, TcpStream};
@@ -68,6 +69,9 @@ pub struct Running {
     /// Whether the API listens, but its regions take no calls yet.
     #[serde(default)]
     pub is_starting: bool,
+    /// How it offers TLS.
+    #[serde(default)]
+    pub tls: crate::tls::TlsOffer,
 }
 
 impl Running {
@@ -210,6 +214,11 @@ impl Layout {
     /// The file in a node's folder that says why its engines have no CPU and memory limits. It is empty if they have them.
     pub fn limits_note(node_folder: &Path) -> PathBuf {
         node_folder.join("limits.txt")
+    }
+
+    /// Where a node notes the means that confine its engines.
+    pub fn confinement_note(node_folder: &Path) -> PathBuf {
+        node_folder.join("confinement.json")
     }
 
     /// A node's log.

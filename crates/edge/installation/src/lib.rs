@@ -4,9 +4,11 @@
 
 pub mod access_keys;
 pub mod address_range;
+pub mod ca_bundle;
 pub mod client;
 pub mod config;
 pub mod control;
+pub mod data_key;
 pub mod forward;
 pub mod health;
 pub mod layout;
@@ -16,3 +18,4 @@ pub mod processes;
 pub mod reach;
 pub mod region_setup;
 pub mod test_folder;
+pub mod tls;

@@ -18,7 +18,7 @@ use crate::history::History;
 use crate::key::{FOR_CATALOG, Sealing};
 use crate::services::{Listed, backups_of, listed};
 
-const ROOT: &str = "catalog";
+pub(crate) const ROOT: &str = "catalog";
 const HEAD: &[u8] = b"QCAT\x01";
 const COMPRESSION_LEVEL: i32 = 1;
 
@@ -136,6 +136,10 @@ impl CatalogCopy {
     /// The backups that the region had.
     pub fn list(&self) -> anyhow::Result<Vec<Listed>> {
         Ok(listed(&self.backups()?)?)
+    }
+
+    pub(crate) fn has_key(&self) -> bool {
+        !self.sealed.is_empty()
     }
 
     pub(crate) fn opens_with(&self, key: &Key) -> bool {

@@ -11,7 +11,7 @@ use std::path::Path;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
-use quorate_control::{Catalog, Draft, Record, Txn};
+use quorate_control::{Catalog, Draft, Record, Txn, retry};
 use quorate_installation::layout::{Credentials, Layout};
 use quorate_installation::patience::patiently;
 use quorate_installation::reach::GatewayRegion;
@@ -20,6 +20,7 @@ use quorate_region::{CertificateAuthority, write_secret};
 use quorate_seal::Key;
 
 pub(crate) const FOR_CATALOG: &[u8] = b"catalog";
+const FOR_OBJECTS: &[u8] = b"objects";
 const FOR_OFFICE: &[u8] = b"office";
 const KEY_FILE_BYTES_MAX: u64 = 4_096;
 
@@ -28,6 +29,9 @@ pub(crate) struct Sealing {
     pub(crate) key: Key,
     /// A sealed [`Office`], in hexadecimal digits.
     office: String,
+    /// The keys before this one. Objects may still be sealed with them.
+    #[serde(default)]
+    former: Vec<Key>,
 }
 
 impl Record for Sealing {
@@ -37,6 +41,14 @@ impl Record for Sealing {
 
 impl Sealing {
     pub(crate) const ID: &'static str = "current";
+
+    /// The keys of the archive's objects, the present one first.
+    pub(crate) fn object_keys(&self) -> Vec<Key> {
+        std::iter::once(&self.key)
+            .chain(&self.former)
+            .map(|key| key.derive(FOR_OBJECTS))
+            .collect()
+    }
 }
 
 /// The secrets of the folder that a region was made in.
@@ -83,11 +95,36 @@ pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<
     }
     let key = read_key(&path)?;
     let sealing = Sealing {
+        former: Vec::new(),
         key: key.derive(FOR_CATALOG),
         office: hex::encode(key.derive(FOR_OFFICE).seal(serde_json::to_vec(&office)?)),
     };
     let catalog = region.remote.catalog();
-    patiently(async || catalog.commit(Txn::new().put(Sealing::ID, &sealing)).await).await?;
+    let write = || async {
+        let Some(stored) = catalog.read::<Sealing>(Sealing::ID).await? else {
+            return catalog
+                .commit(Txn::new().insert(Sealing::ID, &sealing))
+                .await;
+        };
+        let former = stored
+            .record
+            .former
+            .iter()
+            .chain([&stored.record.key])
+            .filter(|key| **key != sealing.key)
+            .cloned()
+            .collect();
+        catalog
+            .commit(Txn::new().replace(
+                &stored,
+                &Sealing {
+                    former,
+                    ..sealing.clone()
+                },
+            ))
+            .await
+    };
+    patiently(async || retry(write).await).await?;
     Ok(())
 }
 
@@ -127,4 +164,44 @@ pub async fn key_state(layout: &Layout, catalog: &Catalog) -> anyhow::Result<Key
         _ if path.exists() => KeyState::Differs,
         _ => KeyState::Elsewhere,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_control::NodeRecord;
+
+    use super::*;
+    use crate::sealing::RegionKeys;
+
+    #[tokio::test]
+    async fn objects_get_a_key_only_once_every_node_reads_them() {
+        let (catalog, key) = (Catalog::in_memory(), Key::random());
+        let sealing = Sealing {
+            key,
+            office: String::new(),
+            former: Vec::new(),
+        };
+        let older: NodeRecord = serde_json::from_str(
+            r#"{"address":"127.0.0.1:1","voter":true,"started_at":0,"version":""}"#,
+        )
+        .unwrap();
+        let newer = NodeRecord {
+            reads_sealed: true,
+            ..older.clone()
+        };
+        for other in [&older, &newer] {
+            let txn = Txn::new()
+                .put(Sealing::ID, &sealing)
+                .put("a", &newer)
+                .put("b", other);
+            catalog.commit(txn).await.unwrap();
+            assert_eq!(
+                RegionKeys(catalog.view().clone())
+                    .current()
+                    .unwrap()
+                    .is_some(),
+                other.reads_sealed
+            );
+        }
+    }
 }

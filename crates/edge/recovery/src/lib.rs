@@ -11,6 +11,7 @@ mod key;
 mod objects;
 mod restore;
 mod scrub;
+mod sealing;
 mod services;
 mod survive;
 
@@ -21,5 +22,6 @@ pub use key::{KeyState, close_key, key_state, protect, read_key};
 pub use objects::{fetch_backup, verify_backup};
 pub use restore::{Restoration, RestoreOptions, lay_out};
 pub use scrub::scrub_archive;
+pub use sealing::{RegionKeys, keys_of_copies, seal_old_backups};
 pub use services::{Listed, Outlook};
 pub use survive::Survival;

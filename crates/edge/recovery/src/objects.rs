@@ -2,14 +2,16 @@
 
 use std::path::Path;
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use quorate_archive::{Archive, ArchiveError, ObjectName, Owner};
 use quorate_control::{Catalog, Draft, Objects};
+use quorate_seal::Key;
 
 use crate::copy::CatalogCopy;
 use crate::history::History;
+use crate::sealing::RegionKeys;
 use crate::services::{Listed, Service};
 
 const PROBES_AT_ONCE: usize = 32;
@@ -55,6 +57,7 @@ pub async fn verify_backup(archive: &Archive, listed: &Listed) -> anyhow::Result
 pub async fn fetch_backup(
     from: &Archive,
     (copy, listed): (&CatalogCopy, &Listed),
+    key: Option<&Key>,
     to: &Archive,
     catalog: &Catalog,
     scratch: &Path,
@@ -70,23 +73,32 @@ pub async fn fetch_backup(
             .any(|own| own.history == format!("{:08x}", history.id)),
         "{to} is not this region's archive: name its configuration with --config"
     );
+    let (backups, seals_with) = match key.filter(|key| copy.opens_with(key)) {
+        _ if !listed.backup.encrypted => (copy.backups()?, None),
+        None if copy.has_key() => {
+            bail!("this backup is encrypted: name the archive.key of its region with --key")
+        }
+        key => (
+            key.map_or_else(|| copy.backups(), |key| copy.open(key))?,
+            RegionKeys(catalog.view().clone()).current()?,
+        ),
+    };
+    let to = to.clone().with_keys(Vec::from_iter(seals_with));
     let before = Draft::of(catalog.view());
     let mut after = before.clone();
     let name = listed
         .service
-        .receive(&copy.backups()?, &listed.backup.id, &mut after)?;
+        .receive(&backups, &listed.backup.id, &mut after)?;
     let name = name.context("this region has a backup of that name already")?;
     to.set_owner(Owner {
         mark: Some(history.id),
         owns: Ok(history.owns),
     });
-    let scratch = tempfile::tempdir_in(scratch)?;
-    let file = scratch.path().join("object");
     for name in names(from, listed.service, &listed.backup.objects).await? {
         match to.mark_of(&name).await {
             Err(ArchiveError::NotFound { .. }) => {
-                from.fetch_file(&name, &file, None).await?;
-                to.store_file(&name, &file).await?;
+                to.store_scratch(&name, &from.fetch_scratch(&name, scratch, None).await?)
+                    .await?;
             }
             // An earlier attempt stored it, or both regions share the archive.
             there => ensure!(

@@ -11,19 +11,21 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
 use quorate_control::{AwaitedNodes, DIRECTORY_ID, Draft, Endpoint, NodeRecord};
+use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::voters;
 use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
 use quorate_region::{Directory, PeerRole, RegionMap, write_secret};
-use quorate_seal::Key;
+use quorate_seal::{Cipher, Key};
 
 use crate::copy::{CatalogCopy, choose_histories};
 use crate::fence::{GAP, issue, shut_out};
 use crate::history::History;
 use crate::key::Office;
 use crate::objects::probe;
+use crate::sealing::keys_of_copies;
 use crate::services::{Outlook, outlooks};
 
 const STAGE: &str = "restoring";
@@ -42,6 +44,8 @@ const HARMLESS: [&str; 7] = [
 pub struct RestoreOptions {
     /// The archive's key.
     pub key: Key,
+    /// This host's, for the new nodes.
+    pub root_keys: RootKeys,
     /// The histories to restore; each region's last one if empty.
     pub histories: Vec<String>,
     /// The nodes as `NODE=IP:PORT`; the former ones on this machine if empty.
@@ -107,7 +111,7 @@ pub async fn lay_out(
         std::fs::remove_dir_all(stage.root())?;
     }
     for plan in &plans {
-        plan.write(&stage).await?;
+        plan.write(&stage, &options.root_keys).await?;
     }
     write_secret(&layout.archive_key(), options.key.reveal().as_bytes())?;
     if let Some(credentials) = plans
@@ -160,6 +164,9 @@ async fn plan_all(
         !copies.is_empty(),
         "the key opens no region in {archive}: they belong to different installations"
     );
+    let archive = &archive
+        .clone()
+        .with_keys(keys_of_copies(&copies, &options.key)?);
     let (mut plans, mut damage) = (Vec::new(), Vec::new());
     for (ordinal, copy) in (0..).zip(choose_histories(copies, &options.histories)?) {
         plans.push(Plan::of(&copy, ordinal, options)?);
@@ -247,7 +254,7 @@ impl Plan {
         })
     }
 
-    async fn write(&self, layout: &Layout) -> anyhow::Result<()> {
+    async fn write(&self, layout: &Layout, root_keys: &RootKeys) -> anyhow::Result<()> {
         let (ca, map, region) = (&self.office.ca, &self.map, &self.map.region);
         let gateway = PeerRole::Gateway(String::from("gateway-1"));
         issue(
@@ -271,7 +278,15 @@ impl Plan {
             if node.voter {
                 let log = folder.join("raft");
                 make_own_folder(&log)?;
-                let founded = self.catalog.clone().found(&log, &voters(map)).await;
+                let founded = self
+                    .catalog
+                    .clone()
+                    .found(
+                        &log,
+                        &Cipher::new(root_keys.data_key_of(&folder)?),
+                        &voters(map),
+                    )
+                    .await;
                 founded.map_err(|why| anyhow!("cannot write {}: {why}", log.display()))?;
             }
         }

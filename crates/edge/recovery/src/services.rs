@@ -6,6 +6,8 @@ use quorate_control::{
     Archived, AwaitedNodes, CatalogError, Comeback, Draft, Fate, Leaving, Link, Record, Recoverable,
 };
 
+use crate::key::Sealing;
+
 pub(crate) type Service = &'static dyn Recoverable;
 
 pub(crate) const SERVICES: [Service; 4] = [
@@ -16,11 +18,12 @@ pub(crate) const SERVICES: [Service; 4] = [
 ];
 
 /// Local tables that no hook names. A restored region must not go on with a fault, nor speak to its original's neighbours.
-const LOCAL_TABLES: [&str; 8] = [
+const LOCAL_TABLES: [&str; 9] = [
     AwaitedNodes::TABLE,
     Leaving::TABLE,
     Link::TABLE,
     "region/gateway",
+    "cloudtrail/event",
     "fis/experiment",
     "fis/pulse",
     "fis/outage",
@@ -88,6 +91,11 @@ pub(crate) fn lasting(mut catalog: Draft) -> Draft {
 
 /// The part of a catalog that describes the archive's objects.
 pub(crate) fn backups_of(mut catalog: Draft) -> Result<Draft, CatalogError> {
+    if catalog.read::<Sealing>(Sealing::ID)?.is_some() {
+        SERVICES
+            .iter()
+            .try_for_each(|service| service.redact_encrypted(&mut catalog))?;
+    }
     catalog.keep_tables(&SERVICES.map(Recoverable::backup_tables).concat());
     SERVICES
         .iter()

@@ -13,10 +13,12 @@ use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_consensus::Voter;
 use quorate_control::{DIRECTORY_ID, Draft, NodeRecord};
+use quorate_installation::data_key::{RootKeys, unlock_tables};
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::region_setup::{load_ca, load_map, make_own_folder};
 use quorate_region::{Directory, Identity, PeerRole};
+use quorate_seal::Cipher;
 
 use crate::fence::{GAP, directory_in, issue, shut_out};
 use crate::history::History;
@@ -28,6 +30,7 @@ const LIFE_SIGN_WAIT: Duration = Duration::from_secs(3);
 /// The plan for the nodes of the surviving zone in one data folder.
 pub struct Survival {
     layout: Layout,
+    root_keys: RootKeys,
     zone: ZoneName,
     survivors: Vec<Voter>,
     directory: Directory,
@@ -41,9 +44,14 @@ pub struct Survival {
 
 impl Survival {
     /// Reads what the zone has. Changes nothing.
-    pub async fn plan(layout: &Layout, zone: &ZoneName) -> anyhow::Result<Survival> {
+    pub async fn plan(
+        layout: &Layout,
+        root_keys: RootKeys,
+        zone: &ZoneName,
+    ) -> anyhow::Result<Survival> {
         let mut plan = Survival {
             layout: layout.clone(),
+            root_keys,
             zone: zone.clone(),
             survivors: Vec::new(),
             directory: Directory::default(),
@@ -97,6 +105,7 @@ impl Survival {
             node: node.clone(),
             address: info.address,
         };
+        let cipher = Cipher::new(self.root_keys.data_key_of(&folder)?);
         self.survivors.push(own.clone());
         self.lost
             .extend(identity.map.nodes.iter().map(|node| node.id.clone()));
@@ -109,7 +118,7 @@ impl Survival {
             format!("{node} has no copy of the catalog"),
         );
         ensure!(log.exists(), lacks);
-        let read = Draft::of_log(&log).await;
+        let read = Draft::of_log(&log, &cipher).await;
         let mut catalog = read.map_err(|why| {
             anyhow!("the catalog of {node} cannot be read ({why}). Is the node stopped?")
         })?;
@@ -139,7 +148,12 @@ impl Survival {
         for own in &self.survivors {
             let folder = self.layout.node(&own.node);
             directory_in(&folder)?.learn(&self.directory)?;
-            let left = quorate_dynamodb::host::leave_alone(&folder.join("dynamodb"), own);
+            let (tables, key) = (
+                folder.join("dynamodb"),
+                self.root_keys.data_key_of(&folder)?,
+            );
+            unlock_tables(&tables, &key)?;
+            let left = quorate_dynamodb::host::leave_alone(&tables, &Cipher::new(key), own);
             left.with_context(|| {
                 format!(
                     "the tables of {} cannot be opened. Is the node stopped?",
@@ -153,7 +167,11 @@ impl Survival {
             let other = folder.join(format!("raft.before-{now}"));
             make_own_folder(&other)?;
             catalog
-                .found(&other, &[own])
+                .found(
+                    &other,
+                    &Cipher::new(self.root_keys.data_key_of(&folder)?),
+                    &[own],
+                )
                 .await
                 .map_err(|why| anyhow!("cannot write {}: {why}", other.display()))?;
             renameat2(

@@ -2,6 +2,7 @@
 
 mod aurora;
 mod backups;
+mod cloudwatch;
 mod disks;
 mod dynamodb;
 mod health;
@@ -12,16 +13,19 @@ use std::fmt::Write;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use quorate_base::RegionName;
+use quorate_base::{RegionName, UnixMillis};
+use quorate_cloudwatch::History;
 use quorate_control::Remote;
 use quorate_dynamodb::api::Counters;
 use quorate_dynamodb::survey::Surveyor;
 use quorate_gateway::front_door::MetricsPage;
 use quorate_gateway::relay::Relay;
+use quorate_metrics::Batch;
 
 use crate::metrics::health::Samples;
 use crate::status::{NodeStatus, RegionStatus, ResourceStatus, region_status};
 
+pub use cloudwatch::record_status;
 pub use disks::report_disk;
 pub use resources::Resource;
 
@@ -37,6 +41,7 @@ pub struct Metrics {
     counters: Arc<Counters>,
     regions: Mutex<BTreeMap<RegionName, RegionStatus>>,
     health: Mutex<BTreeMap<RegionName, Samples>>,
+    newest: Mutex<BTreeMap<RegionName, Batch>>,
     /// When the page was last read; none before.
     read_at: Mutex<Option<Instant>>,
 }
@@ -49,6 +54,7 @@ impl Metrics {
             counters,
             regions: Mutex::default(),
             health: Mutex::default(),
+            newest: Mutex::default(),
             read_at: Mutex::default(),
         }
     }
@@ -59,6 +65,7 @@ impl Metrics {
         region: RegionName,
         remote: Arc<Remote>,
         surveyor: Surveyor,
+        history: Arc<History>,
     ) {
         loop {
             let surveyor = self.is_read().then_some(&surveyor);
@@ -73,6 +80,7 @@ impl Metrics {
                     self.take(&region, Samples::unanswered(), None);
                 }
             }
+            self.take_newest(&region, &history).await;
             tokio::time::sleep(REFRESH_EVERY).await;
         }
     }
@@ -83,6 +91,24 @@ impl Metrics {
     fn is_read(&self) -> bool {
         let read_at = self.read_at.lock().expect("no holder of the lock panics");
         read_at.is_some_and(|at| at.elapsed() < READ_WITHIN)
+    }
+
+    async fn take_newest(&self, region: &RegionName, history: &History) {
+        let since_s =
+            UnixMillis::now().seconds() - 2 * history.recorder.minute_s() - history.delay_s();
+        let mut newest = Batch::default();
+        if self.is_read() {
+            match tokio::time::timeout(REFRESH_EVERY / 5, history.newest("AWS/", since_s)).await {
+                Ok(Ok(found)) => newest = found,
+                failure => {
+                    tracing::debug!(%region, ?failure, "the metrics page lacks CloudWatch's figures")
+                }
+            }
+        }
+        self.newest
+            .lock()
+            .expect("no holder of the lock panics")
+            .insert(region.clone(), newest);
     }
 
     /// Takes new figures in. Better none than old ones.
@@ -114,6 +140,10 @@ impl Metrics {
         region_families(&mut page, &regions);
         aurora::families(&mut page, &regions);
         dynamodb::families(&mut page, &regions, &self.counters.counts());
+        cloudwatch::families(
+            &mut page,
+            &self.newest.lock().expect("no holder of the lock panics"),
+        );
         page
     }
 }

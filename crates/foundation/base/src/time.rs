@@ -79,6 +79,12 @@ impl UnixMillis {
         u64::try_from(instant.as_millisecond()).ok().map(UnixMillis)
     }
 
+    /// Whole seconds since the epoch.
+    #[must_use]
+    pub fn seconds(self) -> u64 {
+        self.0 / 1_000
+    }
+
     /// Milliseconds from `earlier` to `self`; zero when `earlier` is later.
     #[must_use]
     pub fn millis_since(self, earlier: UnixMillis) -> u64 {

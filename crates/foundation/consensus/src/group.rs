@@ -10,6 +10,7 @@ use openraft::{Config, ServerState, SnapshotPolicy};
 use tokio::sync::watch;
 
 use quorate_region::transport::{Caller, Router};
+use quorate_seal::Cipher;
 
 use crate::log::LogStore;
 use crate::machine::{Applied, StateMachine};
@@ -42,6 +43,8 @@ pub struct GroupConfig {
     pub election_ms_max: u64,
     /// Whether this voter has set a log aside. It then founds no group, and lets no other voter found one.
     pub had_log: bool,
+    /// Seals its log.
+    pub cipher: Cipher,
 }
 
 impl Default for GroupConfig {
@@ -53,6 +56,7 @@ impl Default for GroupConfig {
             election_ms_min: 300,
             election_ms_max: 600,
             had_log: false,
+            cipher: Cipher::ephemeral(),
         }
     }
 }
@@ -100,7 +104,7 @@ impl Group {
         machine: Arc<dyn StateMachine>,
     ) -> Result<Group, GroupError> {
         let unavailable = |e: &dyn std::fmt::Display| GroupError::Unavailable(e.to_string());
-        let had_log = config.had_log;
+        let (had_log, cipher) = (config.had_log, &config.cipher);
         let config = Config {
             heartbeat_interval: config.heartbeat_ms,
             election_timeout_min: config.election_ms_min,
@@ -112,7 +116,7 @@ impl Group {
             ..Config::default()
         };
         let config = config.validate().map_err(|e| unavailable(&e))?;
-        let store = LogStore::open(own, folder).map_err(|e| unavailable(&e))?;
+        let store = LogStore::open(own, folder, cipher).map_err(|e| unavailable(&e))?;
         let applied = Applied::open(machine, store.clone()).map_err(|e| unavailable(&e))?;
         let admission =
             Admission::open(store.clone(), caller.clone(), had_log).map_err(|e| unavailable(&e))?;

@@ -12,14 +12,15 @@ use std::ops::{Bound, RangeBounds};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender};
 
-use fjall::{Keyspace, KeyspaceCreateOptions};
+use fjall::KeyspaceCreateOptions;
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{AnyError, ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader};
 use openraft::{RaftLogId, StorageIOError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use quorate_journal::Database;
+use quorate_journal::sealed::{Database, Keyspace};
+use quorate_seal::Cipher;
 
 use crate::memory::record::Memory;
 use crate::types::{Entry, LogId, SnapshotMeta, StorageError, Types, Vote, VoterId};
@@ -45,8 +46,8 @@ pub(crate) struct LogStore {
 
 impl LogStore {
     /// Opens the log of the voter `own`.
-    pub(crate) fn open(own: VoterId, folder: &Path) -> fjall::Result<LogStore> {
-        let db = Database::open(folder, |builder| builder)?;
+    pub(crate) fn open(own: VoterId, folder: &Path, cipher: &Cipher) -> fjall::Result<LogStore> {
+        let db = Database::open(folder, cipher, |builder| builder)?;
         let log = db.keyspace("log", KeyspaceCreateOptions::default)?;
         let meta = db.keyspace("meta", KeyspaceCreateOptions::default)?;
         let (syncs, waiting) = std::sync::mpsc::channel();
@@ -141,7 +142,7 @@ impl LogStore {
     fn last(&self) -> Result<Option<LogId>, StorageError> {
         let read =
             |e: &(dyn std::error::Error + 'static)| failed(ErrorSubject::Logs, ErrorVerb::Read, e);
-        let Some(item) = self.log.last_key_value() else {
+        let Some(item) = self.log.iter().next_back() else {
             return Ok(None);
         };
         let bytes = item.value().map_err(|e| read(&e))?;
@@ -325,7 +326,7 @@ mod tests {
     async fn a_voter_that_led_does_not_lead_after_a_start() {
         let name = format!("quorate-log-{}", std::process::id());
         let folder = Folder(std::env::temp_dir().join(name));
-        let mut store = LogStore::open(7, &folder.0).unwrap();
+        let mut store = LogStore::open(7, &folder.0, &Cipher::ephemeral()).unwrap();
         for (leader, still) in [(7, false), (8, true)] {
             store
                 .save_vote(&Vote::new_committed(3, leader))

@@ -9,6 +9,8 @@ use std::sync::Arc;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use openraft::{LeaderId, Membership, RaftLogReader};
 
+use quorate_seal::Cipher;
+
 use crate::group::GroupError;
 use crate::log::LogStore;
 use crate::machine::{Applied, StateMachine};
@@ -27,8 +29,12 @@ pub(crate) fn membership_of(voters: &[Voter]) -> Membership<VoterId, Voter> {
 ///
 /// # Errors
 /// When the log cannot be read, or its voter runs.
-pub async fn replay_group(folder: &Path, machine: Arc<dyn StateMachine>) -> Result<(), GroupError> {
-    let mut store = LogStore::open(0, folder).map_err(unavailable)?;
+pub async fn replay_group(
+    folder: &Path,
+    cipher: &Cipher,
+    machine: Arc<dyn StateMachine>,
+) -> Result<(), GroupError> {
+    let mut store = LogStore::open(0, folder, cipher).map_err(unavailable)?;
     let mut applied = Applied::open(machine, store.clone()).map_err(unavailable)?;
     let (last, _) = applied.applied_state().await.map_err(unavailable)?;
     let entries = store
@@ -50,11 +56,12 @@ pub async fn replay_group(folder: &Path, machine: Arc<dyn StateMachine>) -> Resu
 /// When the folder cannot be written.
 pub async fn found_group(
     folder: &Path,
+    cipher: &Cipher,
     voters: &[Voter],
     index: u64,
     snapshot: &[u8],
 ) -> Result<(), GroupError> {
-    let mut store = LogStore::open(0, folder).map_err(unavailable)?;
+    let mut store = LogStore::open(0, folder, cipher).map_err(unavailable)?;
     let first = LogId::new(LeaderId::new(1, 0), index);
     let meta = SnapshotMeta {
         last_log_id: Some(first),

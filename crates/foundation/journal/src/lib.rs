@@ -10,12 +10,14 @@
 mod batches;
 mod damage;
 mod database;
+mod erase;
 mod extent;
 mod look;
 mod mark;
 mod needed;
 mod rewrite;
 mod scrub;
+pub mod sealed;
 mod syncs;
 
 pub use damage::{damage_in, note_damage};

@@ -68,6 +68,17 @@ impl CertificateAuthority {
         subject_names: Vec<String>,
         usages: Vec<ExtendedKeyUsagePurpose>,
     ) -> Result<(String, String), CaError> {
+        self.issue_for(validity(), common_name, subject_names, usages)
+    }
+
+    /// As `issue`, for the time between two moments.
+    pub(crate) fn issue_for(
+        &self,
+        period: (OffsetDateTime, OffsetDateTime),
+        common_name: &str,
+        subject_names: Vec<String>,
+        usages: Vec<ExtendedKeyUsagePurpose>,
+    ) -> Result<(String, String), CaError> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::new(subject_names)?;
         params.distinguished_name = named(common_name);
@@ -77,7 +88,7 @@ impl CertificateAuthority {
             KeyUsagePurpose::KeyEncipherment,
         ];
         params.use_authority_key_identifier_extension = true;
-        (params.not_before, params.not_after) = validity();
+        (params.not_before, params.not_after) = period;
         let certificate = params.signed_by(&key, &self.issuer()?)?;
         Ok((certificate.pem(), key.serialize_pem()))
     }
@@ -94,7 +105,7 @@ impl std::fmt::Debug for CertificateAuthority {
     }
 }
 
-fn authority_params(name: &str, levels_below: u8) -> CertificateParams {
+pub(crate) fn authority_params(name: &str, levels_below: u8) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = named(name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(levels_below));

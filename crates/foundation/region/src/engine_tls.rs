@@ -8,7 +8,7 @@ use crate::ca::{CaError, CertificateAuthority, ORGANIZATION};
 /// Signs the certificates of one node's engines.
 #[derive(Debug, Clone)]
 pub struct EngineIssuer {
-    root_pem: String,
+    pub(crate) root_pem: String,
     intermediate: CertificateAuthority,
 }
 

@@ -61,7 +61,7 @@ pub struct Identity {
     pub(crate) root_pem: String,
     pub(crate) certificate_pem: String,
     pub(crate) key_pem: String,
-    engine_authority: Option<CertificateAuthority>,
+    pub(crate) engine_authority: Option<CertificateAuthority>,
     /// Which of the process's tokens it is.
     #[serde(default)]
     pub generation: u32,

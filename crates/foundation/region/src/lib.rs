@@ -2,11 +2,13 @@
 //!
 //! Owns who is part of a region and how its processes talk. Must not know what nodes store.
 
+pub mod api_certificate;
 mod ca;
 mod directory;
 mod engine_tls;
 mod identity;
 mod map;
+mod replication_tls;
 mod secret_file;
 pub mod transport;
 
@@ -15,4 +17,5 @@ pub use directory::{Directory, Generations, KnownDirectory};
 pub use engine_tls::{EngineIssuer, IssuedCertificate};
 pub use identity::{Identity, IdentityError, JoinToken, PeerRole};
 pub use map::{NodeInfo, RegionMap};
+pub use replication_tls::ReplicationAuthority;
 pub use secret_file::write_secret;

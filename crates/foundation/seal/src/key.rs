@@ -17,7 +17,7 @@ const TEXT_PREFIX: &str = "quorate-key-1.";
 
 /// A secret of 256 bits.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Key([u8; 32]);
+pub struct Key(pub(crate) [u8; 32]);
 
 /// Why a key or sealed bytes cannot be used.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -31,6 +31,13 @@ pub enum SealError {
 }
 
 impl Key {
+    /// 512 bits for one purpose, as fscrypt takes them.
+    #[must_use]
+    pub fn derive_wide(&self, purpose: &[u8]) -> [u8; 64] {
+        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA512, &self.0), purpose);
+        tag.as_ref().try_into().expect("SHA-512 has 64 bytes")
+    }
+
     /// A new key.
     #[must_use]
     pub fn random() -> Key {
@@ -42,6 +49,12 @@ impl Key {
     pub fn derive(&self, purpose: &[u8]) -> Key {
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), purpose);
         Key(tag.as_ref().try_into().expect("SHA-256 has 32 bytes"))
+    }
+
+    /// A public name for this key.
+    #[must_use]
+    pub fn id(&self) -> String {
+        hex::encode(&self.derive(b"id").0[..8])
     }
 
     /// The text for a key file.
@@ -78,6 +91,12 @@ impl Key {
         let key = UnboundKey::new(&CHACHA20_POLY1305, &self.derive(salt).0);
         let key = LessSafeKey::new(key.expect("the cipher takes 32 bytes"));
         (key, Nonce::assume_unique_for_key([0; NONCE_LEN]))
+    }
+}
+
+impl From<SealError> for std::io::Error {
+    fn from(error: SealError) -> std::io::Error {
+        std::io::Error::new(std::io::ErrorKind::InvalidData, error)
     }
 }
 

@@ -44,7 +44,7 @@ fn to_json(value: Cbor) -> Option<Value> {
     })
 }
 
-/// Writes an answer. Numbers whose names end in `Timestamp` get the tag of one.
+/// Writes an answer. Numbers whose names end in `Timestamp` or `Timestamps` get the tag of one.
 #[must_use]
 pub fn encode(value: &Value) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -60,13 +60,13 @@ fn write(out: &mut Vec<u8>, name: &str, value: &Value) {
     const TIMESTAMP: u8 = 0xc1;
     const DOUBLE: u8 = 0xfb;
     const END: u8 = 0xff;
-    if value.is_number() && name.ends_with("Timestamp") {
+    if value.is_number() && name.trim_end_matches('s').ends_with("Timestamp") {
         out.push(TIMESTAMP);
     }
     match value {
         Value::Array(items) => {
             out.push(LIST);
-            items.iter().for_each(|item| write(out, "", item));
+            items.iter().for_each(|item| write(out, name, item));
             out.push(END);
         }
         Value::Object(members) => {

@@ -2,7 +2,9 @@
 //!
 //! Owns how bytes become a request and an answer becomes bytes. Must not know any resource.
 
+pub mod access;
 pub mod cbor;
+pub mod client;
 pub mod error;
 pub mod members;
 pub mod page;
@@ -10,6 +12,7 @@ pub mod period;
 pub mod protocol;
 pub mod query;
 pub mod query_response;
+pub mod query_rules;
 pub mod query_service;
 pub mod service;
 pub mod sigv4;

@@ -11,12 +11,14 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 const RECORDS_MIN: i64 = 20;
 const RECORDS_MAX: i64 = 100;
+const RESULTS_DEFAULT: i64 = 50;
 const MARKER_CHARS_MAX: usize = 1_024;
 
 /// Which page was asked for.
 pub struct PageRequest {
     records_max: usize,
     after: Option<String>,
+    marker_name: &'static str,
 }
 
 /// One page.
@@ -24,6 +26,7 @@ pub struct Page<T> {
     /// The items of the page.
     pub items: Vec<T>,
     marker: Option<String>,
+    marker_name: &'static str,
 }
 
 impl PageRequest {
@@ -50,7 +53,29 @@ impl PageRequest {
         }
         Ok(PageRequest {
             records_max: usize::try_from(asked).expect("checked to be positive and small"),
-            after: params.text("Marker").map(read_marker).transpose()?,
+            after: read_marker(params, "Marker")?,
+            marker_name: "Marker",
+        })
+    }
+
+    /// Reads `MaxResults` and `NextToken`, as newer actions call them.
+    ///
+    /// # Errors
+    /// As `InputError`.
+    pub fn read_token(params: &Params<'_>) -> Result<PageRequest, InputError> {
+        let asked = params.integer("MaxResults")?.unwrap_or(RESULTS_DEFAULT);
+        let invalid = || {
+            InputError::Invalid(format!(
+                "Invalid value {asked} for MaxResults. Must be at least 1."
+            ))
+        };
+        Ok(PageRequest {
+            records_max: usize::try_from(asked)
+                .ok()
+                .filter(|max| *max > 0)
+                .ok_or_else(invalid)?,
+            after: read_marker(params, "NextToken")?,
+            marker_name: "NextToken",
         })
     }
 
@@ -66,6 +91,7 @@ impl PageRequest {
         let marker = items.last().filter(|_| more).map(&key);
         Page {
             marker: marker.map(|key| URL_SAFE_NO_PAD.encode(key)),
+            marker_name: self.marker_name,
             items,
         }
     }
@@ -75,20 +101,25 @@ impl<T> Page<T> {
     /// The page as a list element, with the marker of the next page where there is one.
     #[must_use]
     pub fn into_result(self, list: &'static str, make: impl FnMut(T) -> Element) -> Vec<Element> {
-        let marker = self.marker.map(|marker| Element::text("Marker", marker));
+        let marker = self
+            .marker
+            .map(|marker| Element::text(self.marker_name, marker));
         let mut result = vec![Element::list(list, self.items, make)];
         result.extend(marker);
         result
     }
 }
 
-fn read_marker(text: &str) -> Result<String, InputError> {
-    let invalid = || InputError::Invalid(String::from("The request has an invalid Marker."));
+fn read_marker(params: &Params<'_>, name: &str) -> Result<Option<String>, InputError> {
+    let Some(text) = params.text(name) else {
+        return Ok(None);
+    };
+    let invalid = || InputError::Invalid(format!("The request has an invalid {name}."));
     if text.len() > MARKER_CHARS_MAX {
         return Err(invalid());
     }
     let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| invalid())?;
-    String::from_utf8(bytes).map_err(|_| invalid())
+    String::from_utf8(bytes).map(Some).map_err(|_| invalid())
 }
 
 #[cfg(test)]

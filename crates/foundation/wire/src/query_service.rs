@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode};
 use quorate_base::{AccountId, RegionName};
 
+use crate::access::{Depth, Need, Needs, Operation};
 use crate::error::FrontDoorError;
 use crate::query::{Form, Params, QueryError};
 use crate::query_response;
@@ -53,6 +54,12 @@ pub trait QueryApi: 'static {
         asked: Asked<'_, Self::Region>,
     ) -> impl Future<Output = Result<Vec<Element>, Self::Error>> + Send;
 
+    /// As [`Service::needs`].
+    fn needs(
+        asked: Asked<'_, Self::Region>,
+        depth: Depth,
+    ) -> impl Future<Output = Result<Vec<Need>, Self::Error>> + Send;
+
     /// The HTTP status and AWS's code.
     fn wire(error: &Self::Error) -> (StatusCode, &'static str);
 }
@@ -72,8 +79,11 @@ impl<A: QueryApi> QueryService<A> {
         }
     }
 
-    async fn answer(&self, call: &Call) -> Result<Response<Bytes>, A::Error> {
-        let form = Form::of_request(&call.target, &call.body)?;
+    fn asked<'a>(
+        &'a self,
+        call: &'a Call,
+        form: &'a Form,
+    ) -> Result<Asked<'a, A::Region>, QueryError> {
         let params = form.root();
         let action = params.text("Action").ok_or(QueryError::MissingAction)?;
         let region = self.regions.get(&call.region).ok_or_else(|| {
@@ -83,7 +93,7 @@ impl<A: QueryApi> QueryService<A> {
                 served: served.join(", "),
             }
         })?;
-        let asked = Asked {
+        Ok(Asked {
             action,
             region,
             account: &call.account,
@@ -92,7 +102,13 @@ impl<A: QueryApi> QueryService<A> {
                 .get(http::header::HOST)
                 .and_then(|host| host.to_str().ok()),
             params,
-        };
+        })
+    }
+
+    async fn answer(&self, call: &Call) -> Result<Response<Bytes>, A::Error> {
+        let form = Form::of_request(&call.target, &call.body)?;
+        let asked = self.asked(call, &form)?;
+        let action = asked.action;
         let result = A::perform(asked).await?;
         let mut response = query_response::success(action, A::NAMESPACE, result, &call.request_id);
         if let Some(names) = ignored(&form) {
@@ -105,6 +121,27 @@ impl<A: QueryApi> QueryService<A> {
 impl<A: QueryApi> Service for QueryService<A> {
     fn signing_name(&self) -> &'static str {
         A::SIGNING_NAME
+    }
+
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        query_operation(call)
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+        let needs = async move {
+            let form = Form::of_request(&call.target, &call.body)?;
+            A::needs(self.asked(call, &form)?, depth).await
+        };
+        Box::pin(async move {
+            needs.await.map_err(|error| {
+                let (status, code) = A::wire(&error);
+                FrontDoorError {
+                    status,
+                    code,
+                    message: error.to_string(),
+                }
+            })
+        })
     }
 
     fn call(&self, call: Call) -> Answer<'_> {
@@ -128,6 +165,13 @@ impl<A: QueryApi> Service for QueryService<A> {
         let (status, code) = (error.status, error.code);
         query_response::failure(status, code, &error.message, A::NAMESPACE, request_id)
     }
+}
+
+/// The `Action` of a Query request.
+#[must_use]
+pub fn query_operation(call: &Call) -> Option<Operation> {
+    let form = Form::of_request(&call.target, &call.body).ok()?;
+    form.root().text("Action").map(Operation::named)
 }
 
 /// The value of [`IGNORED_HEADER`]; none if every member was read.

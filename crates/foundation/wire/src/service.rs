@@ -7,6 +7,8 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Response};
 use quorate_base::{AccountId, RegionName};
 
+use crate::access::{Depth, Needs, Operation, target_operation};
+
 /// One signed request, its signature already checked.
 #[derive(Debug, Clone)]
 pub struct Call {
@@ -62,6 +64,17 @@ pub trait Service: Send + Sync {
     /// The side that answers a call. It is asked only where the service can be forwarded.
     fn side(&self, _call: &Call) -> Side {
         Side::Here
+    }
+
+    /// The operation that a call asks for. It is asked for every call, so it must be cheap.
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        target_operation(call).map(Operation::named)
+    }
+
+    /// The rights that a call needs. It must resolve names exactly as [`Service::call`] does, and change nothing.
+    /// An empty list means that the operation has no rule: only an administrator's key may call it.
+    fn needs<'a>(&'a self, _call: &'a Call, _depth: Depth) -> Needs<'a> {
+        Box::pin(std::future::ready(Ok(Vec::new())))
     }
 
     /// Answers one call.

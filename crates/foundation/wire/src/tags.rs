@@ -92,6 +92,21 @@ fn check(key: &str, value: &str) -> Result<(), InputError> {
     Err(InputError::Invalid(problem))
 }
 
+/// Checks tags that are kept as a map against AWS's bounds.
+///
+/// # Errors
+/// A sentence that names the bound.
+pub fn check_tag_map(tags: &std::collections::BTreeMap<String, String>) -> Result<(), String> {
+    if tags.len() > TAGS_MAX {
+        return Err(format!("A resource can have at most {TAGS_MAX} tags."));
+    }
+    let fits = tags.iter().all(|(key, value)| {
+        (1..=128).contains(&key.chars().count()) && value.chars().count() <= 256
+    });
+    fits.then_some(())
+        .ok_or_else(|| "A tag's key has 1 to 128 characters, and its value at most 256.".into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,6 +15,7 @@ mod postgres;
 mod prove;
 mod redis_ledger;
 mod region;
+mod scaling;
 mod target;
 mod verdict;
 mod workload;
@@ -33,6 +34,7 @@ pub use prove::{
 };
 pub use redis_ledger::RedisLedger;
 pub use region::{Boxed, DrillEvent, DrillInstance, DrillRegion, InstanceState};
+pub use scaling::{ScalingVerdict, run_scaling};
 pub use target::{DatabaseTarget, DrillEngine};
 pub use verdict::{DrillVerdict, EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN};
 pub use workload::{Ledger, Readable, Reader, Session, Workload, WorkloadConfig, WriteEnd};

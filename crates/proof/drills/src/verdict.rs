@@ -124,10 +124,6 @@ impl fmt::Display for DrillVerdict {
             self.fault, self.instance, self.clients
         )?;
         writeln!(f)?;
-        for (at_ms, text) in &self.timeline {
-            writeln!(f, "  {:>9}  {text}", seconds(*at_ms))?;
-        }
-        writeln!(f)?;
         writeln!(f, "  acknowledged commits     {:>8}", self.acknowledged)?;
         writeln!(f, "  lost                     {:>8}", self.lost)?;
         writeln!(f, "  repeated                 {:>8}", self.repeated)?;

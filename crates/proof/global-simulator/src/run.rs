@@ -53,6 +53,7 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
     let folder = tempfile::tempdir().expect("there is a folder for temporary files");
     let store = Store::open_with(
         folder.path(),
+        &quorate_seal::Cipher::ephemeral(),
         Limits {
             shared_page_items: 5,
             ..Limits::default()

@@ -145,7 +145,11 @@ impl Outside {
             None => return (0, Tried::NotDone),
         };
         let any = voters[rng.random_range(0..voters.len())];
-        let to = hint.filter(|n| voters.contains(n)).unwrap_or(any);
+        // All clients share the hints. If every read followed them, none would meet a leader that was deposed.
+        let strays = matches!(ask, Ask::Get(..)) && rng.random_bool(0.5);
+        let to = hint
+            .filter(|n| !strays && voters.contains(n))
+            .unwrap_or(any);
         let bytes = postcard::to_stdvec(ask).expect("questions are plain data");
         let answer = self.stage.ask_from_outside(to, bytes, timeout).await;
         let tried = match answer {
@@ -157,6 +161,9 @@ impl Outside {
             Err(CallError::NoAnswer { .. }) => Tried::Unknown,
             Err(_) => Tried::NotDone,
         };
+        if strays {
+            return (to, tried);
+        }
         if matches!(tried, Tried::Said(_)) {
             self.hints().insert(number, to);
         } else {

@@ -29,6 +29,12 @@ pub(crate) enum DrillCommand {
     Region(RegionDrillArgs),
     /// Keep the machine busy, and check that a lightly loaded region stays stable and still replaces a paused zone
     Calm(CalmArgs),
+    /// Raise and lower the load of a table with auto scaling in a temporary region, and plot capacity beside use
+    Scaling {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
 }
 
 /// Options of `drill calm`.

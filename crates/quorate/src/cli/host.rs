@@ -15,6 +15,12 @@ pub(crate) struct ConsoleArgs {
     /// Only print the link
     #[arg(long)]
     pub(crate) no_open: bool,
+    /// Give the session the rights of this user's key [default: all rights]
+    #[arg(long, value_name = "ID")]
+    pub(crate) key: Option<String>,
+    /// Print a link with https://
+    #[arg(long)]
+    pub(crate) tls: bool,
 }
 
 /// Options of `doctor`.

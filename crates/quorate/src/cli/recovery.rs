@@ -17,6 +17,9 @@ pub(crate) struct BackupsArgs {
     /// Only this history of the archive
     #[arg(long, value_name = "ID", requires = "archive")]
     pub(crate) history: Option<String>,
+    /// That archive's archive.key, for encrypted backups [default: the data folder's]
+    #[arg(long, value_name = "FILE", requires = "archive")]
+    pub(crate) key: Option<PathBuf>,
     /// Read every object, and compare it with its checksum
     #[arg(long, requires = "archive")]
     pub(crate) verify: bool,

@@ -114,6 +114,9 @@ pub(crate) enum RegionCommand {
     Survive {
         #[command(flatten)]
         data: DataOption,
+        /// Configuration file (TOML), if it names a root key
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
         /// The zone that is left
         #[arg(long, value_name = "ZONE")]
         zone: ZoneName,

@@ -5,12 +5,15 @@ use std::path::Path;
 use anyhow::{Context, bail, ensure};
 use serde::Serialize;
 
-use quorate_archive::{Archive, ArchiveConfig, S3Config};
+use quorate_archive::{Archive, ArchiveConfig, ArchiveError, S3Config};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_installation::config::Config;
 use quorate_installation::reach::GatewayRegion;
 use quorate_rds::model::name_told;
-use quorate_recovery::{CatalogCopy, Listed, fetch_backup, flush, verify_backup};
+use quorate_recovery::{
+    CatalogCopy, Listed, fetch_backup, flush, keys_of_copies, read_key, verify_backup,
+};
+use quorate_seal::Key;
 
 use crate::cli::BackupsArgs;
 use crate::table::{print_json, print_table, say};
@@ -37,8 +40,9 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
     let mut copies = CatalogCopy::newest(&archive).await?;
     copies.retain(|copy| args.history.as_ref().is_none_or(|id| *id == copy.history));
     copies.sort_by_key(|copy| (copy.region.clone(), copy.written_at));
+    let (archive, key) = unlock(archive, &copies, args)?;
     if let Some(name) = &args.fetch {
-        return fetch(&archive, &copies, name, args).await;
+        return fetch(&archive, &copies, key.as_ref(), name, args).await;
     }
     copies.retain(|copy| {
         args.show
@@ -59,6 +63,14 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
             } else {
                 Ok(())
             };
+            if let Err(why) = &verified
+                && let Some(ArchiveError::NoKey { .. }) = why.downcast_ref()
+            {
+                bail!(
+                    "{why}: name the archive.key of history {} with --key, or choose another with --history",
+                    copy.history
+                );
+            }
             backups.push(BackupView {
                 listed,
                 damage: verified.err().map(|why| why.to_string()),
@@ -94,6 +106,30 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
         0 => Ok(()),
         count => bail!("damaged backups: {count}"),
     }
+}
+
+/// Gives the archive the keys that the operator's key leads to.
+fn unlock(
+    archive: Archive,
+    copies: &[CatalogCopy],
+    args: &BackupsArgs,
+) -> anyhow::Result<(Archive, Option<Key>)> {
+    let own = args.show.data.layout()?.archive_key();
+    let reads_objects = args.verify || args.fetch.is_some();
+    let Some(file) = args
+        .key
+        .as_ref()
+        .or((reads_objects && own.exists()).then_some(&own))
+    else {
+        return Ok((archive, None));
+    };
+    let key = read_key(file)?;
+    let keys = keys_of_copies(copies, &key)?;
+    ensure!(
+        args.key.is_none() || !keys.is_empty(),
+        "the key opens no region in {archive}"
+    );
+    Ok((archive.with_keys(keys), Some(key)))
 }
 
 /// A bucket's server and region come from the variables that the aws command line reads.
@@ -160,6 +196,7 @@ fn print_history(view: &HistoryView, is_verified: bool) {
 async fn fetch(
     archive: &Archive,
     copies: &[CatalogCopy],
+    key: Option<&Key>,
     wanted: &str,
     args: &BackupsArgs,
 ) -> anyhow::Result<()> {
@@ -196,6 +233,7 @@ async fn fetch(
     let name = fetch_backup(
         archive,
         (copy, listed),
+        key,
         &own,
         &region.remote.catalog(),
         layout.root(),

@@ -9,23 +9,28 @@ use quorate_installation::client::Call;
 use quorate_installation::layout::Layout;
 use quorate_region::write_secret;
 
-use super::env::client_of;
+use super::env::gateway_of;
 use crate::cli::ConsoleArgs;
 use crate::table::say;
 
 /// Prints the link, and opens it where there is a browser.
 pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
-    let mut client = client_of(&layout, layout.pick_region(None)?).await?;
+    let (mut client, mut tls) = gateway_of(&layout, layout.pick_region(None)?).await?;
+    if let Some(id) = &args.key {
+        client.credentials = super::keys::of_user(&layout, &client.region, id).await?;
+    }
     // Only this host's own gateway serves its browser, unless the configuration says more.
-    client.api = layout.running().map_or(client.api, |running| running.api);
+    if let Some(running) = layout.running() {
+        (client.api, tls) = (running.api, running.tls);
+    }
     let api = client.api;
     let answer = client.call(Call::console_ticket()).await.with_context(|| {
         format!("the gateway at {api} gave no link (`quorate doctor` shows whether it runs)")
     })?;
     let Ticket { ticket, valid_s } = serde_json::from_slice(&answer)?;
     // Browsers send no fragment, so the ticket reaches no log.
-    let link = format!("http://{api}/#ticket={ticket}");
+    let link = format!("{}/#ticket={ticket}", tls.url(api, args.tls));
     say(&link);
     eprintln!("This link works once, within {} minutes.", valid_s / 60);
     if !args.no_open

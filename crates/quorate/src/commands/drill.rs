@@ -10,8 +10,8 @@ use serde::Serialize;
 
 use quorate_drills::{
     CalmVerdict, DrillRegion, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN,
-    GlobalDrill, GlobalVerdict, MultiAzDrill, RegionVerdict, WorkloadConfig, run_calm,
-    run_dynamodb, run_global, run_lost_region, run_multi_az,
+    GlobalDrill, GlobalVerdict, MultiAzDrill, RegionVerdict, ScalingVerdict, WorkloadConfig,
+    run_calm, run_dynamodb, run_global, run_lost_region, run_multi_az, run_scaling,
 };
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
@@ -33,6 +33,9 @@ pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     match args.command {
         DrillCommand::MultiAz(args) => failover(&args, |region| region).await,
         DrillCommand::Aurora(args) => failover(&args, LiveCluster).await,
+        DrillCommand::Scaling { json } => {
+            show(scaling(json).await, ScalingVerdict::exit_status, json)
+        }
         DrillCommand::Global(args) => {
             let run = async |layout: Layout| global(&layout, &args).await;
             let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
@@ -82,7 +85,7 @@ fn show<V: Serialize + Display>(
             if json {
                 print_json(&verdict)?;
             } else {
-                say(&verdict.to_string());
+                say(&format!("\n{verdict}"));
             }
             Ok(ExitCode::from(status(&verdict)))
         }
@@ -164,6 +167,22 @@ async fn dynamodb(layout: &Layout, args: &DynamoDbDrillArgs) -> anyhow::Result<D
         broken_reads: args.broken_reads,
     };
     run_dynamodb(table, &faults, &drill, &teller(args.json)).await
+}
+
+async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
+    let region = OwnRegion::start_hurried(&OWN_REGIONS[..1]).await?;
+    let layout = region.layout()?;
+    let table = Arc::new(LiveTable::open(&layout)?);
+    table.make_scaling().await?;
+    let verdict = run_scaling(
+        table.clone(),
+        async || table.write_capacity().await,
+        &ZoneFaults { layout },
+        &teller(json),
+    )
+    .await;
+    region.remove().await?;
+    verdict
 }
 
 async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<GlobalVerdict> {

@@ -2,18 +2,22 @@
 
 use std::io::IsTerminal;
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
 use quorate_base::RegionName;
 use quorate_gateway::front_door::AccessKeyRecord;
+use quorate_installation::ca_bundle;
 use quorate_installation::client::ApiClient;
 use quorate_installation::layout::{Credentials, Layout};
 use quorate_installation::reach::GatewayRegion;
+use quorate_installation::tls::TlsOffer;
 use quorate_region::Identity;
 
 use crate::cli::{CaArgs, EnvArgs};
 use crate::gateways::{self, GatewayRecord};
+use crate::greeting::shell_word;
 use crate::table::say;
 
 /// Has the aws command line go to the endpoint whatever its version. Version 1 sends `rds` in us-east-1 to
@@ -35,29 +39,52 @@ const TERRAFORM_SERVICES: &str = "apigateway apigatewayv2 appautoscaling autosca
 
 /// Prints shell exports and a function that the plain `aws` command goes through, or Terraform's provider block.
 pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
-    let client = async {
-        let layout = args.data.layout()?;
-        client_of(&layout, layout.pick_region(args.region.clone())?).await
+    // An empty file would leave the provider with the user's account, too.
+    let after_failure = if args.terraform {
+        "quorate env has failed"
+    } else {
+        AFTER_FAILURE
     };
+    let (client, url, bundle) = settings(args)
+        .await
+        .inspect_err(|_| say_to_programs(after_failure))?;
     if args.terraform {
-        // An empty file would leave the provider with the user's account, too.
-        let client = client
-            .await
-            .inspect_err(|_| say_to_programs("quorate env has failed"))?;
-        say(&provider_block(&client));
+        say(&provider_block(&client, &url, bundle.as_deref()));
         return Ok(());
     }
-    for (name, value) in client
-        .await
-        .inspect_err(|_| say_to_programs(AFTER_FAILURE))?
-        .variables()
-    {
+    for (name, value) in client.variables() {
+        let value = if name == "AWS_ENDPOINT_URL" {
+            &url
+        } else {
+            &value
+        };
         say(&format!("export {name}={value}"));
+    }
+    if let Some(file) = bundle.as_deref().map(shell_word) {
+        // The shell may be outside this container or host. Go's SDK fails on a missing bundle even without TLS.
+        say(&format!("[ ! -r {file} ] || export AWS_CA_BUNDLE={file}"));
     }
     // A session token of another account, still set in this shell, would be sent along and refused.
     say("unset AWS_SESSION_TOKEN AWS_PROFILE");
     say(AWS_FUNCTION);
     Ok(())
+}
+
+/// The client, its URL, and its bundle of authorities. Plain HTTP does without a bundle, as on a full disk.
+async fn settings(args: &EnvArgs) -> anyhow::Result<(ApiClient, String, Option<PathBuf>)> {
+    let layout = args.data.layout()?;
+    let (client, tls) = gateway_of(&layout, layout.pick_region(args.region.clone())?).await?;
+    let bundle = if args.tls || tls.is_required {
+        Some(ca_bundle::write(&layout)?)
+    } else if args.terraform {
+        None
+    } else {
+        ca_bundle::write(&layout)
+            .inspect_err(|why| eprintln!("AWS_CA_BUNDLE is not set: {why:#}."))
+            .ok()
+    };
+    let url = tls.url(client.api, args.tls);
+    Ok((client, url, bundle))
 }
 
 fn say_to_programs(text: &str) {
@@ -68,10 +95,12 @@ fn say_to_programs(text: &str) {
 
 fn provider_block(
     ApiClient {
-        api,
         region,
         credentials,
+        ..
     }: &ApiClient,
+    url: &str,
+    bundle: Option<&Path>,
 ) -> String {
     let Credentials {
         access_key_id,
@@ -79,8 +108,11 @@ fn provider_block(
     } = credentials;
     let endpoints: String = TERRAFORM_SERVICES
         .split(' ')
-        .map(|service| format!("    {service:<14} = \"http://{api}\"\n"))
+        .map(|service| format!("    {service:<14} = \"{url}\"\n"))
         .collect();
+    let trust = bundle
+        .map(|file| format!("  custom_ca_bundle        = {file:?}\n"))
+        .unwrap_or_default();
     format!(
         r#"provider "aws" {{
   region                  = "{region}"
@@ -88,35 +120,41 @@ fn provider_block(
   secret_key              = "{secret_access_key}"
   skip_metadata_api_check = true
   s3_use_path_style       = true
-
+{trust}
   endpoints {{
 {endpoints}  }}
 }}"#
     )
 }
 
-/// A client of this host's gateway, or else of another one of the region.
-pub(super) async fn client_of(layout: &Layout, region: RegionName) -> anyhow::Result<ApiClient> {
-    let (api, credentials) = match (layout.running(), layout.credentials()) {
-        (Some(running), Ok(credentials)) => (running.api, credentials),
+/// A client of this host's gateway, or else of another one of the region, with its TLS settings.
+pub(super) async fn gateway_of(
+    layout: &Layout,
+    region: RegionName,
+) -> anyhow::Result<(ApiClient, TlsOffer)> {
+    let (api, tls, credentials) = match (layout.running(), layout.credentials()) {
+        (Some(running), Ok(credentials)) => (running.api, running.tls, credentials),
         _ => from_catalog(layout, &region).await?,
     };
-    Ok(ApiClient {
-        api,
-        region,
-        credentials,
-    })
+    Ok((
+        ApiClient {
+            api,
+            region,
+            credentials,
+        },
+        tls,
+    ))
 }
 
 /// A gateway and an access key of the region, for a host that has none of its own.
 async fn from_catalog(
     layout: &Layout,
     region: &RegionName,
-) -> anyhow::Result<(SocketAddr, Credentials)> {
+) -> anyhow::Result<(SocketAddr, TlsOffer, Credentials)> {
     let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
     let gateways = catalog.list::<GatewayRecord>().await?;
     let gateways = gateways.into_iter().map(|stored| stored.record).collect();
-    let api = gateways::newest(gateways).with_context(|| {
+    let GatewayRecord { api, tls, .. } = gateways::newest(gateways).with_context(|| {
         format!("no gateway of {region} has run yet: start one with `quorate gateway`")
     })?;
     let keys = catalog.list::<AccessKeyRecord>().await?;
@@ -130,7 +168,7 @@ async fn from_catalog(
         access_key_id: key.id,
         secret_access_key: key.record.secret,
     };
-    Ok((api, credentials))
+    Ok((api, tls, credentials))
 }
 
 /// Prints the region's root certificate.

@@ -3,12 +3,15 @@
 use anyhow::{Context, ensure};
 use serde::Serialize;
 
-use quorate_base::UnixMillis;
+use quorate_base::{AccountId, RegionName, UnixMillis};
+use quorate_cloudtrail::{Event, Trail};
 use quorate_control::{Catalog, Txn};
-use quorate_gateway::front_door::AccessKeyRecord;
+use quorate_iam::{AccessKeyRecord, Directory, Limits, UserKey};
 use quorate_installation::access_keys;
+use quorate_installation::layout::{Credentials, Layout};
+use quorate_installation::reach::GatewayRegion;
 
-use crate::cli::{KeysArgs, KeysCommand, ShowArgs};
+use crate::cli::{CreateKeyArgs, KeysArgs, KeysCommand, ShowArgs};
 use crate::table::{print_json, print_table, say};
 
 #[derive(Serialize)]
@@ -16,34 +19,103 @@ struct KeyRow {
     access_key_id: String,
     account: String,
     created_at: UnixMillis,
+    /// None for an administrator's key.
+    user: Option<String>,
 }
 
 /// Makes, lists or deletes access keys.
 pub(crate) async fn keys(args: KeysArgs) -> anyhow::Result<()> {
     match args.command {
-        KeysCommand::Create(show) => create(&show).await,
+        KeysCommand::Create(args) => create(args).await,
         KeysCommand::List(show) => list(&show).await,
         KeysCommand::Delete { id, show } => delete(&id, &show).await,
     }
 }
 
-async fn create(show: &ShowArgs) -> anyhow::Result<()> {
-    let credentials = access_keys::generate();
-    for region in show.follow_regions()? {
-        let catalog = region.remote.catalog();
-        // A further key belongs to the account of those that are there.
-        let known = catalog.list::<AccessKeyRecord>().await?;
-        let account = known
-            .into_iter()
-            .next()
-            .map(|key| key.record.account)
-            .unwrap_or_default();
-        access_keys::store(&catalog, &credentials, &account).await?;
+fn directory(regions: &[GatewayRegion]) -> Directory {
+    Directory::new(
+        regions
+            .iter()
+            .map(|region| region.remote.catalog())
+            .collect(),
+    )
+}
+
+fn credentials_of(key: UserKey) -> Credentials {
+    Credentials {
+        access_key_id: key.id,
+        secret_access_key: key.secret,
     }
-    let layout = show.data.layout()?;
-    if layout.credentials().is_err() {
-        layout.save_credentials(&credentials)?;
-    }
+}
+
+async fn user_keys(regions: &[GatewayRegion]) -> anyhow::Result<Vec<UserKey>> {
+    Ok(directory(regions)
+        .change(|account| Ok(account.user_keys()))
+        .await?)
+}
+
+/// The key of an IAM user.
+pub(super) async fn of_user(
+    layout: &Layout,
+    region: &RegionName,
+    id: &str,
+) -> anyhow::Result<Credentials> {
+    let keys = user_keys(&[GatewayRegion::follow(layout, region)?]).await?;
+    keys.into_iter()
+        .find(|key| key.id == id)
+        .map(credentials_of)
+        .with_context(|| format!("no user has the access key {id}"))
+}
+
+/// A further key belongs to the account of those that are there.
+async fn account_of(region: &GatewayRegion) -> anyhow::Result<AccountId> {
+    let known = region.remote.catalog().list::<AccessKeyRecord>().await?;
+    Ok(known
+        .into_iter()
+        .next()
+        .map(|key| key.record.account)
+        .unwrap_or_default())
+}
+
+/// These commands pass no gateway, so they leave their own record.
+async fn record(region: &GatewayRegion, operation: &str, id: &str) -> anyhow::Result<()> {
+    let trail = Trail::start([(region.name().clone(), region.remote.catalog())]);
+    let mut event = Event::of_command("iam", operation, region.name(), &account_of(region).await?);
+    event.remark("accessKeyId", id);
+    trail.keep(&event).await;
+    Ok(())
+}
+
+async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
+    let (show, regions) = (&args.show, args.show.follow_regions()?);
+    let credentials = if args.read_only || !args.service.is_empty() || !args.table.is_empty() {
+        let limits = Limits {
+            is_read_only: args.read_only,
+            services: args.service,
+            tables: args.table,
+        };
+        let id = account_of(&regions[0]).await?;
+        credentials_of(
+            directory(&regions)
+                .change(|account| account.add_limited_key(&id, args.user.as_deref(), &limits))
+                .await?,
+        )
+    } else {
+        let (credentials, layout) = (access_keys::generate(), show.data.layout()?);
+        for region in &regions {
+            access_keys::store(
+                &region.remote.catalog(),
+                &credentials,
+                &account_of(region).await?,
+            )
+            .await?;
+        }
+        if layout.credentials().is_err() {
+            layout.save_credentials(&credentials)?;
+        }
+        credentials
+    };
+    record(&regions[0], "CreateAccessKey", &credentials.access_key_id).await?;
     if show.json {
         return print_json(&credentials);
     }
@@ -56,30 +128,44 @@ async fn create(show: &ShowArgs) -> anyhow::Result<()> {
 
 async fn list(show: &ShowArgs) -> anyhow::Result<()> {
     let mut rows: Vec<KeyRow> = Vec::new();
-    for region in show.follow_regions()? {
+    let regions = show.follow_regions()?;
+    for region in &regions {
         for stored in region.remote.catalog().list::<AccessKeyRecord>().await? {
             if !rows.iter().any(|row| row.access_key_id == stored.id) {
                 rows.push(KeyRow {
                     access_key_id: stored.id,
                     account: stored.record.account.to_string(),
                     created_at: stored.record.created_at,
+                    user: None,
                 });
             }
         }
     }
+    rows.extend(user_keys(&regions).await?.into_iter().map(|key| KeyRow {
+        access_key_id: key.id,
+        account: key.account,
+        created_at: key.created_at,
+        user: Some(key.user),
+    }));
     if show.json {
         return print_json(&rows);
     }
-    let rows = rows
-        .into_iter()
-        .map(|r| [r.access_key_id, r.account, r.created_at.to_string()]);
-    print_table(["ACCESS KEY", "ACCOUNT", "CREATED"], rows.collect());
+    let rows = rows.into_iter().map(|r| {
+        [
+            r.access_key_id,
+            r.account,
+            r.created_at.to_string(),
+            r.user.unwrap_or_else(|| "(administrator)".into()),
+        ]
+    });
+    print_table(["ACCESS KEY", "ACCOUNT", "CREATED", "USER"], rows.collect());
     Ok(())
 }
 
 async fn delete(id: &str, show: &ShowArgs) -> anyhow::Result<()> {
     let mut found = false;
-    for region in show.follow_regions()? {
+    let regions = show.follow_regions()?;
+    for region in &regions {
         let catalog: Catalog = region.remote.catalog();
         let Some(stored) = catalog.read::<AccessKeyRecord>(id).await? else {
             continue;
@@ -90,6 +176,10 @@ async fn delete(id: &str, show: &ShowArgs) -> anyhow::Result<()> {
             .context("the key was not deleted")?;
         found = true;
     }
+    let found = found
+        || directory(&regions)
+            .change(|account| Ok(account.remove_key(id)))
+            .await?;
     ensure!(found, "there is no access key {id}");
-    Ok(())
+    record(&regions[0], "DeleteAccessKey", id).await
 }

@@ -1,7 +1,9 @@
 //! One function for each command of the command line.
 
 mod archive;
+mod audit;
 mod backups;
+mod connect;
 mod console;
 mod dns;
 mod doctor;
@@ -25,7 +27,9 @@ mod volume;
 mod wait;
 mod zone;
 
+pub(crate) use audit::audit;
 pub(crate) use backups::show_backups;
+pub(crate) use connect::connect;
 pub(crate) use console::console;
 pub(crate) use dns::dns;
 pub(crate) use doctor::{doctor, greet};

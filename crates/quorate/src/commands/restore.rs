@@ -7,6 +7,7 @@ use anyhow::{anyhow, bail, ensure};
 use quorate_archive::{Archive, ArchiveConfig};
 use quorate_control::{AwaitedNodes, CatalogError, Comeback, Draft};
 use quorate_installation::config::Config;
+use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_rds::model::name_told;
@@ -31,6 +32,7 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
     if Restoration::unfinished(&layout)?.is_empty() {
         let options = RestoreOptions {
             key: read_key(&args.key)?,
+            root_keys: RootKeys::of(&config)?,
             histories: args.histories,
             nodes: args.nodes,
             despite_damage: args.despite_damage,

@@ -41,8 +41,11 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
             direct_connections,
         });
     }
+    let shared = layout
+        .running()
+        .and_then(|running| running.endpoint_address);
     for region in &regions {
-        show(region);
+        show(region, shared);
     }
     match direct_connections {
         Some(true) => say("\nconnections to databases on this host reach them directly"),
@@ -52,7 +55,8 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn show(region: &RegionStatus) {
+/// `shared` is the address of those endpoints that have none of their own. Only a host with a gateway knows it.
+fn show(region: &RegionStatus, shared: Option<IpAddr>) {
     say(&format!(
         "{}: catalog led by {} (term {})\n",
         region.region, region.leader, region.term
@@ -81,7 +85,14 @@ fn show(region: &RegionStatus) {
             "RESOURCE", "STATUS", "ROLE", "ZONE", "NODE", "EPOCH", "IN SYNC", "ENGINE", "LAG",
             "ENDPOINT",
         ];
-        print_table(header, region.resources.iter().map(resource_row).collect());
+        print_table(
+            header,
+            region
+                .resources
+                .iter()
+                .map(|it| resource_row(it, shared))
+                .collect(),
+        );
     }
     if !region.clusters.is_empty() {
         say("");
@@ -95,7 +106,14 @@ fn show(region: &RegionStatus) {
             "ENDPOINT",
             "READER ENDPOINT",
         ];
-        print_table(header, region.clusters.iter().map(cluster_row).collect());
+        print_table(
+            header,
+            region
+                .clusters
+                .iter()
+                .map(|it| cluster_row(it, shared))
+                .collect(),
+        );
     }
     for (id, detail) in details(region) {
         say(&format!("\n{id}: {detail}"));
@@ -261,7 +279,7 @@ fn or_none(place: Option<&impl ToString>) -> String {
     place.map_or_else(|| String::from("-"), ToString::to_string)
 }
 
-fn cluster_row(cluster: &ClusterStatus) -> [String; 8] {
+fn cluster_row(cluster: &ClusterStatus, shared: Option<IpAddr>) -> [String; 8] {
     [
         cluster.id.clone(),
         cluster.status.clone(),
@@ -273,15 +291,14 @@ fn cluster_row(cluster: &ClusterStatus) -> [String; 8] {
         ),
         cluster.epoch.to_string(),
         String::from(if cluster.serving { "yes" } else { "no" }),
-        endpoint(cluster.writer_host, cluster.writer_port),
-        endpoint(cluster.reader_host, cluster.reader_port),
+        endpoint(cluster.writer_host.or(shared), cluster.writer_port),
+        endpoint(cluster.reader_host.or(shared), cluster.reader_port),
     ]
 }
 
-/// Without an address where it is the one that endpoints share.
 fn endpoint(host: Option<IpAddr>, port: u16) -> String {
     host.map_or_else(
-        || format!(":{port}"),
+        || format!("GATEWAY:{port}"),
         |host| SocketAddr::new(host, port).to_string(),
     )
 }
@@ -323,7 +340,7 @@ fn sentinel_row(sentinel: &SentinelStatus) -> [String; 4] {
     ]
 }
 
-fn resource_row(resource: &ResourceStatus) -> [String; 10] {
+fn resource_row(resource: &ResourceStatus, shared: Option<IpAddr>) -> [String; 10] {
     let lag = match (resource.lag_bytes, resource.lag_ms) {
         (Some(bytes), Some(ms)) => format!("{bytes} B, {}.{:03} s", ms / 1_000, ms % 1_000),
         (Some(bytes), None) => format!("{bytes} B"),
@@ -337,9 +354,13 @@ fn resource_row(resource: &ResourceStatus) -> [String; 10] {
         or_none(resource.zone.as_ref()),
         or_none(resource.node.as_ref()),
         resource.epoch.to_string(),
-        String::from(if resource.in_sync { "yes" } else { "no" }),
+        String::from(match (resource.in_sync, resource.takes_over()) {
+            (true, _) => "yes",
+            (false, true) => "no",
+            (false, false) => "-",
+        }),
         resource.engine.clone().unwrap_or_else(|| String::from("?")),
         lag,
-        endpoint(resource.endpoint_host, resource.endpoint_port),
+        endpoint(resource.endpoint_host.or(shared), resource.endpoint_port),
     ]
 }

@@ -42,9 +42,18 @@ pub(super) async fn keep_fresh(
 ) {
     let _fresh = Fresh(board);
     let names: Vec<_> = regions.iter().map(GatewayRegion::name).collect();
+    let authorities = regions
+        .iter()
+        .map(|region| (region.name().as_str(), region.identity.root_pem()));
+    let node_types = quorate_elasticache::catalogue::node_types();
     board.show(
         &format!("{LIVE}regions"),
-        &json!({"names": names, "endpoint_address": endpoint_address}),
+        &json!({
+            "names": names,
+            "endpoint_address": endpoint_address,
+            "authorities": Value::from_iter(authorities),
+            "cache_node_types": Value::from_iter(node_types.iter().map(|one| one.name)),
+        }),
     );
     let mut loops = JoinSet::new();
     loops.spawn(processes(layout.clone(), board.clone()));

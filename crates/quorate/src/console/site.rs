@@ -123,6 +123,22 @@ impl Site for LiveSite {
         Box::pin(async move { self.tails(of).await.map_err(|e| format!("{e:#}")) })
     }
 
+    fn backups<'a>(
+        &'a self,
+        region: &'a RegionName,
+        id: &'a str,
+    ) -> Boxed<'a, Result<serde_json::Value, String>> {
+        Box::pin(async move {
+            let own = self.regions.iter().find(|own| own.name() == region);
+            let own = own.ok_or_else(|| format!("this gateway does not serve {region}"))?;
+            let mut rows = crate::backups::rows(own)
+                .await
+                .map_err(|e| format!("{e:#}"))?;
+            rows.retain(|row| row.id == id);
+            Ok(serde_json::json!(rows))
+        })
+    }
+
     fn metrics(&self, is_interested: bool) -> String {
         self.metrics.page(is_interested)
     }

@@ -7,4 +7,4 @@ mod sights;
 mod world;
 
 pub(crate) use power_switch::follow_outages;
-pub(crate) use world::fis_services;
+pub(crate) use world::fis_service;

@@ -1,7 +1,7 @@
-//! The view that experiments and alarms have of a region: the figures of `quorate status`.
+//! The view that experiments have of a region: the figures of `quorate status`.
 
 use quorate_dynamodb::survey::{Surveyor, TableSurvey};
-use quorate_fis::{Kind, Metric, Sight, Trouble};
+use quorate_fis::{Kind, Sight, Trouble};
 use quorate_views::metrics::Resource;
 use quorate_views::status::{RegionStatus, ResourceStatus, region_status};
 
@@ -100,37 +100,4 @@ async fn table(reach: &Reach, name: &str) -> Result<Option<TableSurvey>, Trouble
 async fn status(own: &Reach) -> Result<RegionStatus, Trouble> {
     let status = region_status(&own.name, &own.remote, None).await;
     status.map_err(|error| Trouble(format!("The region cannot be seen: {error}.")))
-}
-
-pub(super) async fn measure(own: &Reach, metrics: &[Metric]) -> Result<Vec<Option<f64>>, Trouble> {
-    use Metric::{PendingReplicationCount, ReplicationLatency};
-    let mut status = status(own).await?;
-    let is_of_table =
-        |m: &Metric| matches!(m, ReplicationLatency(..) | PendingReplicationCount(..));
-    if metrics.iter().any(is_of_table) {
-        status.tables = tables(own).await?;
-    }
-    Ok(metrics.iter().map(|m| value(&status, m)).collect())
-}
-
-fn value(status: &RegionStatus, metric: &Metric) -> Option<f64> {
-    let member = |id: &str| {
-        let mut members = status.resources.iter();
-        members.find(|m| m.id == id && m.kind != "cache-node" && m.role != "standby")
-    };
-    let backlog = |name: &str, to| {
-        let table = status.tables.iter().find(|table| table.name == name)?;
-        table.replication.get(to)
-    };
-    Some(match metric {
-        Metric::ReplicaLag(id) => member(id)?.lag_ms? as f64 / 1_000.0,
-        Metric::AuroraReplicaLag(id) => member(id)?.lag_ms? as f64,
-        Metric::FreeStorageSpace(id) => member(id)?.free_storage_bytes? as f64,
-        // A write that still waits has been under way for at least so long.
-        Metric::ReplicationLatency(table, to) => {
-            let backlog = backlog(table, to)?;
-            backlog.latency_ms.max(backlog.oldest_ms) as f64
-        }
-        Metric::PendingReplicationCount(table, to) => backlog(table, to)?.pending as f64,
-    })
 }

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use quorate_base::{Boxed, RegionName};
 use quorate_control::Remote;
-use quorate_fis::{
-    AlarmService, Fault, FisRegion, FisService, Hold, Kind, Metric, Sight, Trouble, World,
-};
+use quorate_fis::{Fault, FisRegion, FisService, Hold, Kind, Sight, Trouble, World};
 use quorate_installation::reach::GatewayRegion;
 use quorate_region::transport::Caller;
 use quorate_wire::service::Service;
@@ -27,11 +25,11 @@ struct RegionWorld {
     served: Vec<Reach>,
 }
 
-/// FIS and CloudWatch's alarms, above the other services of a gateway.
-pub(crate) fn fis_services(
+/// FIS, above the other services of a gateway.
+pub(crate) fn fis_service(
     regions: &[GatewayRegion],
     apis: &[Arc<dyn Service>],
-) -> [Arc<dyn Service>; 2] {
+) -> Arc<dyn Service> {
     let reach = |region: &GatewayRegion| Reach {
         name: region.name().clone(),
         remote: region.remote.clone(),
@@ -49,11 +47,7 @@ pub(crate) fn fis_services(
             }),
         })
     };
-    let regions: Vec<Arc<FisRegion>> = regions.iter().map(of_region).collect();
-    [
-        Arc::new(FisService::start(regions.clone())),
-        Arc::new(AlarmService::start(regions)),
-    ]
+    Arc::new(FisService::start(regions.iter().map(of_region).collect()))
 }
 
 impl World for RegionWorld {
@@ -83,12 +77,5 @@ impl World for RegionWorld {
             Kind::GlobalTable => Box::pin(sights::of_table(&self.own, &self.served, id)),
             _ => Box::pin(sights::of_engines(&self.own, kind, id)),
         }
-    }
-
-    fn measure<'a>(
-        &'a self,
-        metrics: &'a [Metric],
-    ) -> Boxed<'a, Result<Vec<Option<f64>>, Trouble>> {
-        Box::pin(sights::measure(&self.own, metrics))
     }
 }

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_gateway::forward::DEFAULT;
 use quorate_installation::config::Config;
+use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::{Credentials, Layout};
 use quorate_installation::region_setup::{
     ensure_credentials, ensure_region, make_open_folder, make_own_folder,
@@ -36,6 +37,7 @@ pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
     let (layout, is_passing) = (args.data.layout()?, args.passing);
     make_open_folder(layout.root())?;
     let _lock = layout.take_lock()?;
+    check_keys(&layout, &config)?;
     test_folder::claim(&layout, args.data.test)?;
     run_in(layout.clone(), config, args, stop).await?;
     if is_passing {
@@ -45,9 +47,30 @@ pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Each node would refuse a wrong key too, but only in its log.
+fn check_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
+    let keys = RootKeys::of(config)?;
+    for region in layout.regions() {
+        let nodes = layout.nodes(&region);
+        let mut failures = Vec::from_iter(
+            nodes
+                .iter()
+                .filter_map(|node| keys.check(&layout.node(node)).err()),
+        );
+        // One damaged file must not keep the other zones down.
+        if failures.len() > 1 {
+            return Err(failures.swap_remove(0));
+        }
+    }
+    Ok(())
+}
+
 fn configure(args: &UpArgs) -> anyhow::Result<Config> {
     let mut config = Config::load(args.gateway.config.as_deref())?;
     config.is_for_tests = args.data.test;
+    config.policies = config
+        .policies
+        .or(args.data.test.then_some(quorate_iam::Enforcement::Off));
     config.endpoint_ports = args.endpoint_ports.unwrap_or(config.endpoint_ports);
     let is_published = match args.publish {
         Publish::Yes => true,

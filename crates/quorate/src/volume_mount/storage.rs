@@ -140,6 +140,7 @@ impl Storage {
         let options = MountOptions {
             name: self.spec.layout.volume.to_string(),
             direct,
+            swapped_users: (self.spec.owner.0, self.spec.engine_uid),
             ..MountOptions::default()
         };
         let mounted = mount(files, &self.spec.mountpoint, &options)?;

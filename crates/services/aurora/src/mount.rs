@@ -27,6 +27,8 @@ pub struct MountSpec {
     pub mountpoint: PathBuf,
     /// Whom the root of the file system belongs to: user and group.
     pub owner: (u32, u32),
+    /// The user id that the mount shows in place of the owner's.
+    pub engine_uid: u32,
     /// Bytes of pages that are kept in memory.
     pub cache_bytes: usize,
     /// As what it is mounted.

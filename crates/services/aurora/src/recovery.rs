@@ -3,7 +3,8 @@
 use quorate_backup::{LogRun, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored,
+    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored, View,
+    is_object_of,
 };
 use quorate_rds::catalogue::is_of_other_format;
 use quorate_rds::clusters::backup::bases_of;
@@ -35,6 +36,27 @@ impl Recoverable for Clusters {
         &[ClusterSnapshot::TABLE, ClusterBackup::TABLE]
     }
 
+    fn redact_encrypted(&self, backups: &mut Draft) -> Result<(), CatalogError> {
+        backups.change_all(|snapshot: &mut ClusterSnapshot| {
+            if snapshot.settings.storage_encrypted {
+                snapshot.settings.master_verifier = Default::default();
+            }
+        })
+    }
+
+    fn is_unencrypted(&self, catalog: &View, object: &str) -> Result<bool, CatalogError> {
+        Ok(catalog
+            .find(|it: &Cluster| {
+                !it.settings.storage_encrypted && is_object_of(object, &it.resource_id)
+            })?
+            .is_some()
+            || catalog
+                .find(|it: &ClusterSnapshot| {
+                    !it.settings.storage_encrypted && is_object_of(object, &it.resource_id)
+                })?
+                .is_some())
+    }
+
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
         let snapshots = backups.list::<ClusterSnapshot>()?;
         let row = |stored: &Stored<ClusterSnapshot>| {
@@ -44,6 +66,7 @@ impl Recoverable for Clusters {
                 &stored.record.cluster,
                 at,
                 objects_of(image),
+                stored.record.settings.storage_encrypted,
             ))
         };
         let mut rows: Vec<_> = snapshots.iter().filter_map(row).collect();
@@ -60,6 +83,7 @@ impl Recoverable for Clusters {
                     &newest.cluster,
                     &log.record.chains,
                     &bases_of(all(), &log.id),
+                    newest.settings.storage_encrypted,
                 ));
             }
         }
@@ -214,6 +238,7 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
         restore: None,
         credentials_applied: None,
         unrepeatable_at: None,
+        key_lock: None,
         upgrades: ClusterUpgrades::default(),
         ..old.clone()
     };
@@ -221,6 +246,7 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
         (cluster.desired, cluster.status) = (Desired::Running, ClusterStatus::Creating);
     }
     for member in cluster.members.values_mut() {
+        member.pause = None;
         (member.node, member.address, member.following, member.order) = (None, None, None, None);
         (member.state, member.since) = (MemberState::Placed, now);
         member.parameters_applied = ParametersApplied::default();

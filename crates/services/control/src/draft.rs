@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_base::Revision;
 use quorate_consensus::{GroupError, StateMachine, Voter, found_group, replay_group};
+use quorate_seal::Cipher;
 
 use crate::catalog::list_from;
 use crate::error::CatalogError;
@@ -32,9 +33,9 @@ impl Draft {
     ///
     /// # Errors
     /// Why the log cannot be read.
-    pub async fn of_log(folder: &Path) -> Result<Draft, String> {
+    pub async fn of_log(folder: &Path, cipher: &Cipher) -> Result<Draft, String> {
         let machine = Arc::new(CatalogMachine::default());
-        replay_group(folder, machine.clone())
+        replay_group(folder, cipher, machine.clone())
             .await
             .map_err(reason)?;
         Ok(Draft::of(machine.view()))
@@ -62,10 +63,15 @@ impl Draft {
     ///
     /// # Errors
     /// Why the folder cannot be written.
-    pub async fn found(mut self, folder: &Path, voters: &[Voter]) -> Result<(), String> {
+    pub async fn found(
+        mut self,
+        folder: &Path,
+        cipher: &Cipher,
+        voters: &[Voter],
+    ) -> Result<(), String> {
         let index = self.0.revision().0 + REVISION_GAP;
         self.0.advance(Revision(index));
-        found_group(folder, voters, index, &self.encode())
+        found_group(folder, cipher, voters, index, &self.encode())
             .await
             .map_err(reason)
     }

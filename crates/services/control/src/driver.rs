@@ -32,6 +32,8 @@ pub enum Progress {
     Done,
     /// All is as it should be.
     Steady,
+    /// Nothing runs, so only a change of the catalog is worth a look.
+    Asleep,
     /// Something elsewhere has to happen first.
     Waiting,
     /// The member is gone from the catalog and from the disk.
@@ -79,6 +81,7 @@ async fn drive(mut member: impl Driven, view: View, stop: CancellationToken) {
                 retry = RETRY_MIN;
                 LOOK_EVERY
             }
+            Ok(Progress::Asleep) => Duration::MAX,
             // What failed may rest before it is tried again.
             Ok(Progress::Waiting) => WAIT_EVERY,
             Err(e) => {

@@ -29,6 +29,9 @@ pub struct Endpoint {
     /// are told nothing on the way.
     #[serde(default)]
     pub direct: bool,
+    /// Servers that keep the connections that they have, and get no new ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub draining: Vec<SocketAddr>,
 }
 
 impl Endpoint {
@@ -41,6 +44,7 @@ impl Endpoint {
             epoch: Epoch::FIRST,
             protocol,
             cluster: None,
+            draining: Vec::new(),
             direct: false,
         }
     }

@@ -19,9 +19,18 @@ pub struct NodeRecord {
     pub started_at: UnixMillis,
     /// The version of its program.
     pub version: String,
+    /// Whether its engines know the certificates of single resources.
+    #[serde(default)]
+    pub separates_replication: bool,
+    /// Whether it must seal the files of encrypted resources, and cannot.
+    #[serde(default)]
+    pub refuses_encrypted: bool,
     /// The newest format of volumes' records that it reads; 0 from a program that knows only the first.
     #[serde(default)]
     pub volume_format: u32,
+    /// Whether it reads sealed objects of the archive.
+    #[serde(default)]
+    pub reads_sealed: bool,
 }
 
 impl Record for NodeRecord {

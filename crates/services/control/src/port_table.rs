@@ -97,6 +97,7 @@ mod tests {
             epoch: Epoch::FIRST,
             protocol: EndpointProtocol::Opaque,
             cluster: None,
+            draining: Vec::new(),
             direct: false,
         };
         table.claim(Txn::new().insert(id, &endpoint), port.into(), id)

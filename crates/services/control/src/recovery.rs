@@ -9,6 +9,7 @@ use quorate_base::{NodeId, UnixMillis, ZoneName};
 use crate::draft::Draft;
 use crate::error::CatalogError;
 use crate::record::Record;
+use crate::view::View;
 
 /// A service's part in a recovery. It only rewrites records: its controller and agents then do their usual work.
 ///
@@ -26,6 +27,16 @@ pub trait Recoverable: Sync {
     /// Removes the secrets from those tables that the objects themselves do not hold.
     fn redact(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
         Ok(())
+    }
+
+    /// Also removes the secrets that only sealed objects hold.
+    fn redact_encrypted(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
+        Ok(())
+    }
+
+    /// Whether a new object is known to belong to a resource without encryption. All others are sealed.
+    fn is_unencrypted(&self, _catalog: &View, _object: &str) -> Result<bool, CatalogError> {
+        Ok(false)
     }
 
     /// The backups that those tables describe.
@@ -84,6 +95,8 @@ pub struct Archived {
     pub latest: UnixMillis,
     /// The id of its record.
     pub id: String,
+    /// Whether it is of an encrypted resource.
+    pub encrypted: bool,
     /// Its objects.
     #[serde(skip)]
     pub objects: Objects,
@@ -92,8 +105,15 @@ pub struct Archived {
 impl Archived {
     /// A backup of one moment.
     #[must_use]
-    pub fn snapshot(id: &str, resource: &str, at: UnixMillis, objects: Objects) -> Archived {
+    pub fn snapshot(
+        id: &str,
+        resource: &str,
+        at: UnixMillis,
+        objects: Objects,
+        encrypted: bool,
+    ) -> Archived {
         Archived {
+            encrypted,
             name: Some(id.to_owned()),
             resource: resource.to_owned(),
             earliest: at,
@@ -160,4 +180,10 @@ impl AwaitedNodes {
 impl Record for AwaitedNodes {
     const TABLE: &'static str = "region/awaited";
     const VERSION: u32 = 1;
+}
+
+/// Whether an object of the archive belongs to the resource or snapshot with this resource id.
+#[must_use]
+pub fn is_object_of(object: &str, resource_id: &str) -> bool {
+    object.split('/').any(|part| part == resource_id)
 }

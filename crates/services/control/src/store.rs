@@ -37,6 +37,23 @@ pub struct Entry {
 struct Decoded(Arc<OnceLock<Box<dyn Any + Send + Sync>>>);
 
 impl Entry {
+    /// Reads the record in it, without a copy where it was read before.
+    pub(crate) fn inspect<R: Record, T>(
+        &self,
+        key: &str,
+        read: impl FnOnce(&R) -> T,
+    ) -> Result<T, CatalogError> {
+        match self
+            .decoded
+            .0
+            .get()
+            .and_then(|known| known.downcast_ref::<R>())
+        {
+            Some(record) => Ok(read(record)),
+            None => Ok(read(&self.record(key)?)),
+        }
+    }
+
     /// The record in it.
     pub(crate) fn record<R: Record>(&self, key: &str) -> Result<R, CatalogError> {
         let known = self.decoded.0.get();

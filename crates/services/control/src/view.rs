@@ -8,7 +8,7 @@ use quorate_base::Revision;
 
 use crate::catalog::{list_from, read_from};
 use crate::error::CatalogError;
-use crate::record::{Record, Stored};
+use crate::record::{Record, Stored, key_of};
 use crate::store::{Change, Entry, Outcome, Store};
 use crate::txn::Txn;
 
@@ -43,6 +43,62 @@ impl View {
     /// `Unreadable` when this build cannot read an entry.
     pub fn list<R: Record>(&self) -> Result<Vec<Stored<R>>, CatalogError> {
         self.with(list_from)
+    }
+
+    /// As [`View::list`], but copies only the records that are wanted. `is_wanted` must not use the view.
+    ///
+    /// # Errors
+    /// As [`View::list`].
+    pub fn select<R: Record>(
+        &self,
+        is_wanted: impl Fn(&R) -> bool,
+    ) -> Result<Vec<Stored<R>>, CatalogError> {
+        let mut found = Vec::new();
+        self.visit(|id, revision, record: &R| {
+            if is_wanted(record) {
+                found.push(Stored {
+                    id: id.to_owned(),
+                    revision,
+                    record: record.clone(),
+                });
+            }
+        })?;
+        Ok(found)
+    }
+
+    /// Shows each record of a table to `visitor`, with its id and revision, and copies none. `visitor` must not use the view.
+    ///
+    /// # Errors
+    /// As [`View::list`].
+    pub fn visit<R: Record>(
+        &self,
+        mut visitor: impl FnMut(&str, Revision, &R),
+    ) -> Result<(), CatalogError> {
+        let prefix = key_of::<R>("");
+        self.with(|store| {
+            store.scan(&prefix).try_for_each(|(key, entry)| {
+                entry.inspect(key, |record| {
+                    visitor(&key[prefix.len()..], entry.revision, record)
+                })
+            })
+        })
+    }
+
+    /// The revision of one record, if it is there.
+    #[must_use]
+    pub fn revision_of<R: Record>(&self, id: &str) -> Option<Revision> {
+        self.with(|store| store.get(&key_of::<R>(id)).map(|entry| entry.revision))
+    }
+
+    /// One record that is wanted.
+    ///
+    /// # Errors
+    /// As [`View::list`].
+    pub fn find<R: Record>(
+        &self,
+        is_wanted: impl Fn(&R) -> bool,
+    ) -> Result<Option<Stored<R>>, CatalogError> {
+        Ok(self.select(is_wanted)?.pop())
     }
 
     /// The entry under a key, undecoded.

@@ -371,7 +371,10 @@ async fn a_node_that_falls_silent_loses_its_session() {
     let world = World::start().await;
     let node: NodeId = world.map.region.zone('b').node(2);
     let record = NodeRecord {
+        reads_sealed: true,
         volume_format: 0,
+        separates_replication: true,
+        refuses_encrypted: false,
         address: "127.0.0.1:1".parse().unwrap(),
         voter: false,
         started_at: quorate_base::UnixMillis::now(),
@@ -458,7 +461,10 @@ async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
     let leader = world.leader().await;
     let dead = world.voters().swap_remove(leader);
     let record = NodeRecord {
+        reads_sealed: true,
         volume_format: 0,
+        separates_replication: true,
+        refuses_encrypted: false,
         address: dead.address,
         voter: true,
         started_at: quorate_base::UnixMillis::now(),

@@ -43,6 +43,7 @@ impl Recoverable for Tables {
                     &record.table_name,
                     latest,
                     objects_of(&record, earliest),
+                    true,
                 )
             })
         };

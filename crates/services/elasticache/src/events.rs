@@ -3,11 +3,13 @@
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
 
-use crate::model::{Cache, CacheKind, Event, EventSource, MemberNumber, ShardNumber, Snapshot};
+use crate::model::{
+    Cache, CacheKind, Event, EventSource, MemberNumber, Settings, ShardNumber, Snapshot,
+};
 
 /// Adds an event about a cache to a transaction.
 pub(crate) fn tell(txn: Txn, at: UnixMillis, id: &str, cache: &Cache, message: &str) -> Txn {
-    tell_of(txn, at, id, cache.kind, message)
+    tell_of(txn, at, id, (cache.kind, &cache.settings), message)
 }
 
 /// The name under which the API shows a member: a cache cluster, or a node of one.
@@ -50,11 +52,24 @@ pub(crate) fn tell_of_snapshot(
     snapshot: &Snapshot,
     message: &str,
 ) -> Txn {
-    tell_of(txn, at, &snapshot.cache, snapshot.kind, message)
+    tell_of(
+        txn,
+        at,
+        &snapshot.cache,
+        (snapshot.kind, &snapshot.settings),
+        message,
+    )
 }
 
-fn tell_of(txn: Txn, at: UnixMillis, id: &str, kind: CacheKind, message: &str) -> Txn {
+fn tell_of(
+    txn: Txn,
+    at: UnixMillis,
+    id: &str,
+    (kind, settings): (CacheKind, &Settings),
+    message: &str,
+) -> Txn {
     let source = match kind {
+        _ if settings.is_serverless() => EventSource::ServerlessCache,
         CacheKind::ReplicationGroup => EventSource::ReplicationGroup,
         CacheKind::LoneNode | CacheKind::Memcached => EventSource::CacheCluster,
     };

@@ -2,12 +2,13 @@
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored,
+    Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored, View,
+    is_object_of,
 };
 
 use crate::model::{
-    Auth, Cache, CacheKind, Desired, Event, Host, Member, MemberState, Order, Sentinel, Shard,
-    SlotRange, Snapshot, SnapshotSource, SnapshotStatus, Status,
+    Auth, Cache, Desired, Event, Host, Member, MemberState, Order, Sentinel, Shard, SlotRange,
+    Snapshot, SnapshotSource, SnapshotStatus, Status,
 };
 
 /// The hook of caches.
@@ -30,9 +31,23 @@ impl Recoverable for Caches {
         backups.change_all(|snapshot: &mut Snapshot| snapshot.settings.auth = Auth::None)
     }
 
+    fn is_unencrypted(&self, catalog: &View, object: &str) -> Result<bool, CatalogError> {
+        Ok(catalog
+            .find(|it: &Snapshot| {
+                !it.settings.is_encrypted_at_rest() && is_object_of(object, &it.resource_id)
+            })?
+            .is_some())
+    }
+
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
         let row = |Stored { id, record, .. }: Stored<Snapshot>| {
-            Archived::snapshot(&id, &record.cache, record.created_at, objects_of(&record))
+            Archived::snapshot(
+                &id,
+                &record.cache,
+                record.created_at,
+                objects_of(&record),
+                record.settings.is_encrypted_at_rest(),
+            )
         };
         Ok(usable(backups)?.map(row).collect())
     }
@@ -233,7 +248,7 @@ fn renew(
                 snapshot.id
             ),
         ),
-        _ if cache.kind == CacheKind::Memcached => Fate::new(&id, "EMPTY: Memcached keeps nothing"),
+        _ if !cache.has_snapshots() => Fate::new(&id, "EMPTY: Memcached keeps nothing"),
         _ => Fate::new(&id, Fate::EMPTY),
     };
     for (index, shard) in cache.topology.shards.values_mut().enumerate() {

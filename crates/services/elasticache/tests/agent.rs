@@ -213,6 +213,7 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
         pending_reboot: false,
         tags: Vec::new(),
         hides_config: false,
+        is_key_locked: false,
     }
 }
 

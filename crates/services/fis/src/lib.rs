@@ -1,6 +1,6 @@
-//! AWS FIS: experiments that break databases, with the CloudWatch alarms that stop them (`docs/design/fis.md`).
+//! AWS FIS: experiments that break databases (`docs/design/fis.md`).
 //!
-//! Owns templates, experiments, their verdicts, and alarms. Must not know other services' records: it calls their APIs,
+//! Owns templates, experiments and their verdicts. Must not know other services' records: it calls their APIs,
 //! and asks a [`World`] for what no API offers.
 
 mod alarms;
@@ -16,7 +16,6 @@ mod template;
 mod verdict;
 mod world;
 
-pub use alarms::AlarmService;
 pub use api::FisService;
 pub use region::FisRegion;
-pub use world::{Fault, Hold, Kind, Metric, Sight, Trouble, World};
+pub use world::{Fault, Hold, Kind, Sight, Trouble, World};

@@ -1,4 +1,4 @@
-//! One region as experiments and alarms reach it.
+//! One region as experiments reach it.
 
 use std::sync::Arc;
 

@@ -73,21 +73,6 @@ pub struct Sight {
     pub waiting_writes: Option<u64>,
 }
 
-/// A metric of CloudWatch that Quorate measures.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Metric {
-    /// `ReplicaLag` of a DB instance, in seconds.
-    ReplicaLag(String),
-    /// `AuroraReplicaLag` of a DB instance, in milliseconds.
-    AuroraReplicaLag(String),
-    /// `FreeStorageSpace` of a DB instance, in bytes.
-    FreeStorageSpace(String),
-    /// `ReplicationLatency` of a table towards a region, in milliseconds.
-    ReplicationLatency(String, RegionName),
-    /// `PendingReplicationCount` of a table towards a region.
-    PendingReplicationCount(String, RegionName),
-}
-
 /// One region from inside.
 pub trait World: Send + Sync {
     /// Begins a fault. The answer says what else the fault hits, and is empty if it hits only its target.
@@ -98,8 +83,4 @@ pub trait World: Send + Sync {
 
     /// Looks at a resource; none when it is gone.
     fn look<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>>;
-
-    /// The value of each metric at this moment, where it has one.
-    fn measure<'a>(&'a self, metrics: &'a [Metric])
-    -> Boxed<'a, Result<Vec<Option<f64>>, Trouble>>;
 }

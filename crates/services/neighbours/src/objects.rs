@@ -1,5 +1,6 @@
 //! Objects of another region's archive, read in parts.
 
+use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -7,11 +8,11 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use tokio::io::AsyncWriteExt;
 
 use quorate_archive::{Archive, ArchiveError, ObjectInfo, ObjectName};
 use quorate_control::Links;
 use quorate_region::transport::Router;
+use quorate_seal::ScratchFile;
 
 use crate::neighbour::{Neighbour, NeighbourError};
 
@@ -56,24 +57,27 @@ pub fn offer_objects(
 }
 
 impl Neighbour {
-    /// Fetches an object of the region's archive into a file, and checks it. The file is not synced.
+    /// Fetches an object of the region's archive into a temporary file in `folder`, and checks it.
     ///
     /// # Errors
     /// `Lost` if the object is gone or damaged.
-    pub async fn fetch_file(&self, name: &ObjectName, path: &Path) -> Result<(), NeighbourError> {
+    pub async fn fetch_scratch(
+        &self,
+        name: &ObjectName,
+        folder: &Path,
+    ) -> Result<ScratchFile, NeighbourError> {
         let (info, first) = self.part(name, 0).await?;
         let starts = (0..info.size_bytes).step_by(PART_BYTES).skip(1);
         let mut rest = stream::iter(starts)
             .map(|at| self.part(name, at))
             .buffered(PARTS_IN_FLIGHT);
-        let (mut file, mut sum, mut next) = (
-            tokio::fs::File::create(path).await?,
-            Sha256::new(),
-            Some(first),
-        );
+        let (mut file, mut sum, mut next) =
+            (ScratchFile::new_in(folder)?, Sha256::new(), Some(first));
         while let Some(part) = next {
             sum.update(&part);
-            file.write_all(&part).await?;
+            file = tokio::task::spawn_blocking(move || file.write_all(&part).map(|()| file))
+                .await
+                .map_err(std::io::Error::from)??;
             next = rest.try_next().await?.map(|(_, part)| part);
         }
         if sum.finalize()[..] != info.sha256.as_bytes()[..] {
@@ -81,7 +85,7 @@ impl Neighbour {
                 "the object `{name}` is damaged"
             )));
         }
-        Ok(file.flush().await?)
+        Ok(file)
     }
 
     async fn part(

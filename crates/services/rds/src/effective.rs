@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::catalogue::{
-    ACCEPTED_PASSWORDS, FORCE_SSL, FormulaError, LOGICAL_REPLICATION, Program,
+    ACCEPTED_PASSWORDS, FORCE_SSL, FormulaError, InstanceClass, LOGICAL_REPLICATION, Program,
     RESTRICTED_PASSWORDS, Rule, evaluate, find_class, find_default, lends_administrators_rights,
     parameter_defaults, rule_of,
 };
@@ -40,6 +40,15 @@ pub fn effective_parameters(
     group: Option<&ParameterGroup>,
 ) -> Result<BTreeMap<String, String>, EffectiveError> {
     let class = find_class(class).ok_or_else(|| EffectiveError::UnknownClass(class.to_owned()))?;
+    effective_for(engine_version, &class, group)
+}
+
+/// The same for a class that need not be in the catalogue.
+pub(crate) fn effective_for(
+    engine_version: &str,
+    class: &InstanceClass,
+    group: Option<&ParameterGroup>,
+) -> Result<BTreeMap<String, String>, EffectiveError> {
     let defaults = parameter_defaults(engine_version).map(|d| (d.name, d.value));
     let set = group
         .into_iter()
@@ -62,7 +71,7 @@ pub fn effective_parameters(
         if is_foreign || !is_passed || lends_administrators_rights(name, value) {
             continue;
         }
-        let value = evaluate(value, &class).map_err(|why| EffectiveError::Formula {
+        let value = evaluate(value, class).map_err(|why| EffectiveError::Formula {
             name: name.to_owned(),
             why,
         })?;

@@ -6,7 +6,7 @@ use quorate_backup::{Base, LogChain, LogRun, Manifest, end_chain, restorable};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{
     Archived, CatalogError, Comeback, Draft, Endpoint, Fate, Objects, Record, Recoverable, Stored,
-    Txn,
+    Txn, View, is_object_of,
 };
 
 use crate::catalogue::major_of;
@@ -15,8 +15,8 @@ use crate::clusters::records::member_endpoint_id;
 use crate::decide::backup::{automated_of, bases_of, choose_restore, restorable_to};
 use crate::model::{
     Desired, EngineInquiry, EngineParameters, Event, Follower, Following, Host, Instance,
-    InstanceBackup, MemberState, Order, Restore, Snapshot, SnapshotObject, SnapshotStatus, Status,
-    Topology, name_told,
+    InstanceBackup, MemberState, Order, Restore, Settings, Snapshot, SnapshotObject,
+    SnapshotStatus, Status, Topology, name_told,
 };
 
 /// Why a chain of log ends at a fork.
@@ -45,6 +45,35 @@ impl Recoverable for Instances {
         &[Snapshot::TABLE, InstanceBackup::TABLE]
     }
 
+    fn redact_encrypted(&self, backups: &mut Draft) -> Result<(), CatalogError> {
+        let redact = |settings: &mut Settings| {
+            if settings.storage_encrypted {
+                settings.master_verifier = Default::default();
+            }
+        };
+        backups.change_all(|snapshot: &mut Snapshot| redact(&mut snapshot.settings))?;
+        backups.change_all(|log: &mut InstanceBackup| {
+            log.retained
+                .iter_mut()
+                .for_each(|retained| redact(&mut retained.settings))
+        })
+    }
+
+    fn is_unencrypted(&self, catalog: &View, object: &str) -> Result<bool, CatalogError> {
+        Ok(catalog
+            .find(|it: &Instance| {
+                !it.settings.storage_encrypted && is_object_of(object, &it.resource_id)
+            })?
+            .is_some()
+            || catalog
+                .find(|it: &Snapshot| {
+                    !it.settings.storage_encrypted
+                        && (is_object_of(object, &it.resource_id)
+                            || is_object_of(object, &it.instance_resource_id))
+                })?
+                .is_some())
+    }
+
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
         let snapshots = backups.list::<Snapshot>()?;
         let row = |(snapshot, object, at): (&Stored<Snapshot>, _, _)| {
@@ -53,6 +82,7 @@ impl Recoverable for Instances {
                 name_told(&snapshot.record.instance),
                 at,
                 objects_of(object),
+                snapshot.record.settings.storage_encrypted,
             )
         };
         let mut rows: Vec<_> = snapshots.iter().filter_map(usable).map(row).collect();
@@ -68,6 +98,7 @@ impl Recoverable for Instances {
                     name,
                     &log.record.chains,
                     &bases_of(&automated),
+                    newest.settings.storage_encrypted,
                 ));
             }
         }
@@ -191,6 +222,7 @@ pub fn archived_log<P: Copy + Default + Ord>(
     resource: &str,
     chains: &[LogChain<P>],
     bases: &[Base<P>],
+    encrypted: bool,
 ) -> Vec<Archived> {
     let row = |chain: &LogChain<P>| {
         let stretch = restorable(
@@ -207,7 +239,7 @@ pub fn archived_log<P: Copy + Default + Ord>(
         Some(Archived {
             name: None,
             earliest: stretch.earliest,
-            ..Archived::snapshot(id, resource, stretch.latest, objects)
+            ..Archived::snapshot(id, resource, stretch.latest, objects, encrypted)
         })
     };
     chains.iter().filter_map(row).collect()

@@ -10,6 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use super::Nodes;
 use super::replies::Replies;
 use super::requests::{Asked, Requests};
+use crate::meter::Meter;
 
 /// Bytes that one read takes at most.
 const READ_BYTES: usize = 16 << 10;
@@ -26,12 +27,23 @@ pub async fn carry(
     nodes: impl Fn() -> Option<Nodes>,
     counts: (&AtomicU64, &AtomicU64),
 ) -> io::Result<()> {
+    carry_metered(client, node, nodes, counts, None).await
+}
+
+/// As [`carry`]. With a meter, the rules of a serverless cache apply.
+pub(crate) async fn carry_metered(
+    client: impl AsyncRead + AsyncWrite,
+    node: impl AsyncRead + AsyncWrite,
+    nodes: impl Fn() -> Option<Nodes>,
+    counts: (&AtomicU64, &AtomicU64),
+    meter: Option<&Meter>,
+) -> io::Result<()> {
     let asked = Mutex::default();
     let (from_client, to_client) = split(client);
     let (from_node, to_node) = split(node);
     tokio::try_join!(
-        ask(from_client, to_node, &asked, counts.0),
-        reply(from_node, to_client, &asked, nodes, counts.1),
+        ask(from_client, to_node, &asked, counts.0, meter),
+        reply(from_node, to_client, &asked, nodes, counts.1, meter),
     )?;
     Ok(())
 }
@@ -41,8 +53,9 @@ async fn ask(
     mut node: impl AsyncWrite + Unpin,
     asked: &Mutex<VecDeque<Asked>>,
     count: &AtomicU64,
+    meter: Option<&Meter>,
 ) -> io::Result<()> {
-    let mut requests = Requests::new();
+    let mut requests = Requests::new(meter.is_some());
     let mut read = vec![0; READ_BYTES];
     let (mut out, mut new) = (Vec::new(), Vec::new());
     loop {
@@ -59,6 +72,12 @@ async fn ask(
                 return Err(io::Error::other("too many unanswered requests"));
             }
         }
+        if let Some(meter) = meter {
+            let unreadable = || io::Error::other("the request is binary, or its line is too long");
+            meter
+                .admit(requests.take_cost().ok_or_else(unreadable)?)
+                .await;
+        }
         node.write_all(&out).await?;
         count.fetch_add(out.len() as u64, Ordering::Relaxed);
         out.clear();
@@ -71,6 +90,7 @@ async fn reply(
     asked: &Mutex<VecDeque<Asked>>,
     nodes: impl Fn() -> Option<Nodes>,
     count: &AtomicU64,
+    meter: Option<&Meter>,
 ) -> io::Result<()> {
     let mut replies = Replies::default();
     let mut read = vec![0; READ_BYTES];
@@ -84,6 +104,9 @@ async fn reply(
         {
             let mut asked = asked.lock().expect("no holder of the lock panics");
             replies.take(&read[..length], &mut out, &mut asked, cluster.as_ref());
+        }
+        if let Some(meter) = meter {
+            meter.charge(std::mem::take(&mut replies.unpaid_bytes));
         }
         client.write_all(&out).await?;
         client.flush().await?;

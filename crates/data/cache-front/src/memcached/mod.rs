@@ -14,6 +14,7 @@ mod replies;
 mod requests;
 
 pub use carry::carry;
+pub(crate) use carry::carry_metered;
 
 /// The nodes of a cluster, as its endpoints tell them.
 #[derive(Debug, Clone, PartialEq, Eq)]

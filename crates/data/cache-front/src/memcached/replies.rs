@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use super::Nodes;
 use super::requests::{Asked, number, words};
+use crate::meter::ECPU_BYTES;
 
 /// The longest line of an answer that has to be known; what is longer passes as it is.
 const LINE_BYTES_MAX: usize = 512;
@@ -18,6 +19,8 @@ pub(super) struct Replies {
     /// Bytes left of a block of data.
     data: u64,
     opaque: bool,
+    /// Bytes of values beyond the one ECPU that each was asked for with.
+    pub(super) unpaid_bytes: u64,
 }
 
 impl Replies {
@@ -83,6 +86,7 @@ impl Replies {
             _ => None,
         };
         self.data = size.map_or(0, |size| size + 2);
+        self.unpaid_bytes += size.unwrap_or(0).saturating_sub(ECPU_BYTES);
         if words != [b"MN"] {
             out.extend_from_slice(&line);
             return;

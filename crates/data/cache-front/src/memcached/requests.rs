@@ -1,7 +1,12 @@
 //! What a client sends: lines, and after some of them blocks of data. Pure.
 
+use crate::meter::{Cost, ECPU_BYTES};
+
 /// A longer line is none of ours: everything passes unread from there on.
 const LINE_BYTES_MAX: usize = 64 << 10;
+/// The commands of a serverless cache that take one key at most.
+const DATA_COMMANDS: &str =
+    "set add replace append prepend cas delete incr decr touch flush_all mg ms md ma";
 /// The meta no-op, which memcached answers with `MN`.
 pub(super) const NO_OP: &[u8] = b"mn\r\n";
 
@@ -31,14 +36,44 @@ enum State {
 pub(super) struct Requests {
     state: State,
     first: bool,
+    is_serverless: bool,
+    cost: Cost,
 }
 
 impl Requests {
-    pub(super) fn new() -> Requests {
+    pub(super) fn new(is_serverless: bool) -> Requests {
         Requests {
             state: State::Line(Vec::new()),
             first: true,
+            is_serverless,
+            cost: Cost::default(),
         }
+    }
+
+    /// The price of the requests since the last call. None once they cannot be read.
+    pub(super) fn take_cost(&mut self) -> Option<Cost> {
+        (self.state != State::Opaque).then(|| std::mem::take(&mut self.cost))
+    }
+
+    /// Prices a request to a serverless cache. A command that configures or inspects the engine becomes an unknown one.
+    fn screen(&mut self, line: &mut Vec<u8>) {
+        let words: Vec<&[u8]> = words(line).collect();
+        let keys = match words[..] {
+            [b"version" | b"quit" | b"mn" | b"config", ..] | [b"stats"] | [b"stats", b"reset"] => {
+                return;
+            }
+            [b"get" | b"gets", ref keys @ ..] | [b"gat" | b"gats", _, ref keys @ ..] => keys.len(),
+            [name, ..]
+                if DATA_COMMANDS
+                    .split(' ')
+                    .any(|known| known.as_bytes() == name) =>
+            {
+                1
+            }
+            _ => return *line = b"unsupported\r\n".to_vec(),
+        };
+        self.cost.commands += 1;
+        self.cost.bytes += (keys as u64 * ECPU_BYTES).max(data_bytes(&words).unwrap_or(0));
     }
 
     /// Takes bytes; puts into `out` what the node is sent, and into `asked` what it will answer with `MN`.
@@ -76,7 +111,10 @@ impl Requests {
                         out.append(line);
                         self.state = State::Opaque;
                     } else if end.is_some() {
-                        let line = std::mem::take(line);
+                        let mut line = std::mem::take(line);
+                        if self.is_serverless {
+                            self.screen(&mut line);
+                        }
                         self.state = end_of_line(&line, out, asked);
                     }
                 }
@@ -134,7 +172,7 @@ mod tests {
 
     fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<Asked>) {
         let (mut out, mut asked) = (Vec::new(), Vec::new());
-        let mut requests = Requests::new();
+        let mut requests = Requests::new(false);
         for bytes in input.chunks(piece) {
             requests.take(bytes, &mut out, &mut asked);
         }

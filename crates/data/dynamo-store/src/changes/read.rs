@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use fjall::Readable;
 use serde::{Deserialize, Serialize};
 
 use super::change::{Change, Entry, Image};

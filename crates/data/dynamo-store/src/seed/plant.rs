@@ -50,8 +50,10 @@ impl Inner {
             generation: 1,
             ..Described::clone(&self.state().described)
         };
-        let mut files = self.shared.rows.start_ingestion()?;
-        let totals = self.take_rows(&described.spec, parts, |key, value| files.write(key, value));
+        let mut files = self.shared.rows.raw().start_ingestion()?;
+        let totals = self.take_rows(&described.spec, parts, |key, value| {
+            files.write(key, self.shared.rows.seal(key, value))
+        });
         if let Err(error @ StoreError::Engine(_)) = totals {
             // The last file may be torn. The database removes files that it has not taken at its next start.
             return Err(error);
@@ -77,7 +79,7 @@ impl Inner {
         let bounds = range_rows::bounds(spec, spec.range);
         let (mut last, mut rows) = (Vec::new(), 0);
         for part in parts {
-            check_room(self.shared.rows.path())?;
+            check_room(self.shared.rows.raw().path())?;
             for (key, value) in part.rows {
                 let belongs = bounds.iter().any(|(from, to)| (from..to).contains(&&key.0));
                 if !belongs || key.0 <= last {
@@ -100,14 +102,14 @@ impl Shared {
     /// To take new files, the database stops all writes of the node while it flushes its memory and syncs the last file. Doing
     /// both before leaves little to wait for.
     fn sync_ahead(&self) -> Result<(), StoreError> {
-        let taken = fjall::AbstractTree::current_version(&self.rows.tree);
-        for entry in std::fs::read_dir(self.rows.path().join("tables"))? {
+        let taken = fjall::AbstractTree::current_version(&self.rows.raw().tree);
+        for entry in std::fs::read_dir(self.rows.raw().path().join("tables"))? {
             let path = entry?.path();
             if !taken.iter_tables().any(|table| *table.path == path) {
                 sync_if_there(&path)?;
             }
         }
-        Ok(self.rows.rotate_memtable_and_wait()?)
+        Ok(self.rows.raw().rotate_memtable_and_wait()?)
     }
 }
 

@@ -2,12 +2,10 @@
 
 use std::cmp::Reverse;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};
-use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
-use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::io::{self, BufRead, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+
+use quorate_seal::{ScratchFile, ScratchReader};
 
 const RUN_BYTES: usize = 32 << 20;
 /// The memory that a row takes beside its bytes.
@@ -18,8 +16,9 @@ pub(super) type Row = (Vec<u8>, Vec<u8>);
 
 pub(super) struct Sorter {
     folder: PathBuf,
-    file: File,
-    runs: Vec<Range<u64>>,
+    file: ScratchFile,
+    /// Runs share one open file, so their number is not bound by the limit of those.
+    runs: Vec<ScratchReader>,
     rows: Vec<Row>,
     bytes: usize,
 }
@@ -28,7 +27,7 @@ impl Sorter {
     pub(super) fn new(folder: &Path) -> io::Result<Sorter> {
         Ok(Sorter {
             folder: folder.to_owned(),
-            file: tempfile::tempfile_in(folder)?,
+            file: ScratchFile::new_in(folder)?,
             runs: Vec::new(),
             rows: Vec::new(),
             bytes: 0,
@@ -49,47 +48,26 @@ impl Sorter {
     fn end_run(&mut self) -> io::Result<()> {
         // Stable, so that rows with one key stay in their order.
         self.rows.sort_by(|a, b| a.0.cmp(&b.0));
-        let mut to = BufWriter::with_capacity(BUFFER_BYTES, &self.file);
-        let start = to.stream_position()?;
+        let start = self.file.end();
+        let mut to = BufWriter::with_capacity(BUFFER_BYTES, &mut self.file);
         for part in self.rows.drain(..).flat_map(<[_; 2]>::from) {
             let length = u32::try_from(part.len()).map_err(io::Error::other)?;
             to.write_all(&length.to_le_bytes())?;
             to.write_all(&part)?;
         }
-        to.flush()?;
-        self.runs.push(start..to.stream_position()?);
+        self.runs.push(to.into_inner()?.reader_from(start));
         self.bytes = 0;
         Ok(())
     }
 
     pub(super) fn sorted(mut self) -> io::Result<Sorted> {
         self.end_run()?;
-        let file = Arc::new(self.file);
         let mut sorted = Sorted::default();
-        for (number, left) in self.runs.into_iter().enumerate() {
-            let file = file.clone();
-            let run = BufReader::with_capacity(BUFFER_BYTES, Run { file, left });
+        for (number, run) in self.runs.into_iter().enumerate() {
             sorted.runs.push(run);
             sorted.refill(number)?;
         }
         Ok(sorted)
-    }
-}
-
-/// Runs share one open file, so their number is not bound by the limit of those.
-struct Run {
-    file: Arc<File>,
-    left: Range<u64>,
-}
-
-impl Read for Run {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let left = usize::try_from(self.left.end - self.left.start).unwrap_or(usize::MAX);
-        let length = left.min(into.len());
-        self.file
-            .read_exact_at(&mut into[..length], self.left.start)?;
-        self.left.start += length as u64;
-        Ok(length)
     }
 }
 
@@ -103,7 +81,7 @@ struct First {
 
 #[derive(Default)]
 pub(super) struct Sorted {
-    runs: Vec<BufReader<Run>>,
+    runs: Vec<ScratchReader>,
     firsts: BinaryHeap<Reverse<First>>,
 }
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use fjall::{Readable, Snapshot};
 use serde::de::DeserializeOwned;
+
+use quorate_journal::sealed::Snapshot;
 
 use super::span::{KeyPage, Span};
 use super::state::Sharing;
@@ -41,7 +42,7 @@ impl Moment<'_> {
         layout::row(self.state.spec().table, space, &key.0)
     }
 
-    fn bytes(&self, row: Vec<u8>) -> Result<Option<fjall::Slice>, StoreError> {
+    fn bytes(&self, row: Vec<u8>) -> Result<Option<Vec<u8>>, StoreError> {
         self.inner
             .found(self.rows.get(&self.inner.shared.rows, row))
     }
@@ -67,7 +68,7 @@ impl Moment<'_> {
         let (stamp, lineage) = self.stamp(key)?.unwrap_or_default();
         let image = self
             .bytes(self.row(Space::Items, key))?
-            .map(|bytes| Image(Bytes(bytes.to_vec())));
+            .map(|bytes| Image(Bytes(bytes)));
         Ok(Version {
             key: key.clone(),
             stamp,

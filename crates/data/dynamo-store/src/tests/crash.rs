@@ -118,6 +118,7 @@ fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
                 .inner
                 .shared
                 .rows
+                .raw()
                 .rotate_memtable_and_wait()
                 .unwrap();
         }

@@ -26,7 +26,8 @@ impl Home {
 
     pub(crate) fn with(limits: Limits) -> Home {
         let folder = TempDir::new().unwrap();
-        let store = Store::open_with(folder.path(), limits).unwrap();
+        let store =
+            Store::open_with(folder.path(), &quorate_seal::Cipher::ephemeral(), limits).unwrap();
         Home { store, folder }
     }
 
@@ -177,6 +178,6 @@ pub(crate) fn all_items(partition: &Partition) -> Vec<Item> {
 pub(crate) fn dump(partition: &Partition) -> Vec<(Vec<u8>, Vec<u8>)> {
     let rows = partition.inner.shared.rows.iter();
     rows.map(|row| row.into_inner().unwrap())
-        .map(|(key, value)| (key.to_vec(), value.to_vec()))
+        .map(|(key, value)| (key.to_vec(), value))
         .collect()
 }

@@ -261,12 +261,12 @@ fn pages_get_over_deleted_rows_and_their_space_comes_back() {
             &put(&format!(r#"{{"pk":{{"S":"q"}},"sk":{{"N":"{sk}"}}}}"#)),
         );
     }
-    rows.rotate_memtable_and_wait().unwrap();
+    rows.raw().rotate_memtable_and_wait().unwrap();
     let kept = [1_000, 1_001, 4_500];
     for sk in (0..ROWS).filter(|sk| !kept.contains(sk)) {
         write(&partition, &delete("q", sk));
     }
-    rows.rotate_memtable_and_wait().unwrap();
+    rows.raw().rotate_memtable_and_wait().unwrap();
     let read_all = |read: &dyn Fn(Option<Item>) -> Page| {
         let pages = std::iter::successors(Some(read(None)), |page| {
             page.last.clone().map(|last| read(Some(last)))

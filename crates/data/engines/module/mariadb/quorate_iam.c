@@ -10,40 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-typedef struct THD THD;
-
-/* plugin.h */
-enum { AUTHENTICATION = 7 };
-enum { TEXT = 5, READ_ONLY = 0x200, NO_VARIABLE = 0x400 };
-enum { LICENSE_GPL = 1, STABLE = 5 };
-
-typedef struct
-{
-	int flags;
-	const char *name;
-	const char *comment;
-	void *check;
-	void *update;
-	void *value;
-	const char *initial;
-} Variable;
-
-typedef struct
-{
-	int type;
-	const void *about;
-	const char *name;
-	const char *author;
-	const char *description;
-	int license;
-	int (*init)(void *of);
-	int (*deinit)(void *of);
-	unsigned version;
-	void *status;
-	Variable **variables;
-	const char *version_text;
-	unsigned maturity;
-} Plugin;
+#include "plugin.h"
 
 /* plugin_auth_common.h, plugin_auth.h: of what is known of a user no more than is used. */
 enum { LET_IN = -1, REFUSED = 0 };

@@ -1,12 +1,18 @@
 //! The guard's command line, which is written and read by this crate alone.
 //!
 //! `guard [--account UID:GID] [--lock FILE] [--cgroup DIR] [--workdir DIR] [--lease NS]`
-//! `[--root DIR [--show DIR]… [--beside DIR --at DIR]] [--watch no] -- PROGRAM ARG…`
+//! `[--root DIR [--show DIR]… [--beside DIR --at DIR]]`
+//! `[--confine MEANS [--signals any] [--own DIR]… [--shared DIR]… [--programs PATH]…] [--watch no] -- PROGRAM ARG…`
+//!
+//! `guard --probe` prints the means of confinement that work.
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
+use crate::confine::Sandbox;
 use crate::root::{Beside, View};
+
+pub(super) const PROBE: &str = "--probe";
 
 /// What the guard is told when it is started.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -23,6 +29,8 @@ pub(super) struct GuardArgs {
     pub(super) lease_ns: Option<u64>,
     /// The file system that the engine sees; none when it is the host's.
     pub(super) view: Option<View>,
+    /// The bounds of the engine; none if it is not confined.
+    pub(super) sandbox: Option<Sandbox>,
     /// Whether the command takes this process's place, and nobody watches it: for one that only prints something.
     pub(super) unwatched: bool,
     /// The engine's program and arguments.
@@ -51,6 +59,8 @@ impl GuardArgs {
                     parsed.view = Some(View {
                         root: PathBuf::from(value),
                         shown: Vec::new(),
+                        programs: Vec::new(),
+                        signals_server: false,
                         beside: None,
                     });
                 }
@@ -71,6 +81,29 @@ impl GuardArgs {
                     Some(beside) => beside.at = PathBuf::from(value),
                     None => return Err(String::from("--at needs a --beside before it")),
                 },
+                "--confine" => {
+                    let means = serde_json::from_slice(value.as_encoded_bytes());
+                    parsed.sandbox.get_or_insert_default().means =
+                        means.map_err(|e| format!("--confine: {e}"))?;
+                }
+                "--own" => parsed
+                    .sandbox
+                    .get_or_insert_default()
+                    .own
+                    .push(value.into()),
+                "--shared" => parsed
+                    .sandbox
+                    .get_or_insert_default()
+                    .shared
+                    .push(value.into()),
+                "--programs" => parsed
+                    .sandbox
+                    .get_or_insert_default()
+                    .programs
+                    .push(value.into()),
+                "--signals" if value == "any" => {
+                    parsed.sandbox.get_or_insert_default().signals_outside = true
+                }
                 "--watch" if value == "no" => parsed.unwatched = true,
                 _ => return Err(format!("unknown option {name}")),
             }
@@ -108,6 +141,20 @@ impl GuardArgs {
                 option("--at", Some(beside.at.clone().into()));
             }
         }
+        if let Some(sandbox) = &self.sandbox {
+            let means = serde_json::to_string(&sandbox.means).expect("means are plain data");
+            option("--signals", sandbox.signals_outside.then(|| "any".into()));
+            option("--confine", Some(means.into()));
+            for (name, paths) in [
+                ("--own", &sandbox.own),
+                ("--shared", &sandbox.shared),
+                ("--programs", &sandbox.programs),
+            ] {
+                for path in paths {
+                    option(name, Some(path.into()));
+                }
+            }
+        }
         option("--watch", self.unwatched.then(|| "no".into()));
         args.push("--".into());
         args.extend(self.command.iter().cloned());
@@ -143,10 +190,22 @@ mod tests {
             view: Some(View {
                 root: PathBuf::from("/srv/trixie"),
                 shown: vec![PathBuf::from("/d"), PathBuf::from("/run/d")],
+                programs: Vec::new(),
+                signals_server: false,
                 beside: Some(Beside {
                     root: PathBuf::from("/"),
                     at: PathBuf::from("/d/other"),
                 }),
+            }),
+            sandbox: Some(Sandbox {
+                means: crate::Means {
+                    landlock: 6,
+                    ..Default::default()
+                },
+                signals_outside: true,
+                own: vec!["/d".into()],
+                shared: vec!["/modules".into()],
+                programs: vec!["/usr".into()],
             }),
             unwatched: true,
             command: vec!["/bin/sh".into(), "-c".into(), "--".into()],

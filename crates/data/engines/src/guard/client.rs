@@ -12,11 +12,12 @@ use nix::sys::signal::Signal as Unix;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
 
-use super::args::GuardArgs;
+use super::args::{GuardArgs, PROBE};
 use super::commands::Command;
 use super::{EXIT_KILLED, EXIT_LEASE_LAPSED, EXIT_LOCKED, EXIT_NODE_GONE, EXIT_NOT_STARTED};
 use crate::account::EngineAccount;
 use crate::clock::Deadline;
+use crate::folder::socket_base;
 use crate::root::View;
 
 /// How a node starts a guard: the program, and the arguments that make it one.
@@ -45,6 +46,13 @@ impl GuardProgram {
         GuardProgram::new("/proc/self/exe", [OsString::from("guard")])
     }
 
+    /// A command that prints the means of confinement that work.
+    pub(crate) fn probe(&self) -> process::Command {
+        let mut command = process::Command::new(&self.program);
+        command.args(&self.args).arg(PROBE);
+        command
+    }
+
     /// A command that enters a root and runs a program there as the account. It prints what the program prints, and is the
     /// program by then: nothing watches it.
     pub(crate) fn run_inside(
@@ -54,7 +62,10 @@ impl GuardProgram {
         command: Vec<OsString>,
     ) -> process::Command {
         let args = GuardArgs {
-            account: account.ids(),
+            account: view
+                .shown
+                .first()
+                .map_or_else(|| account.ids(), |folder| account.of(folder).ids()),
             view: Some(view),
             unwatched: true,
             command,
@@ -131,20 +142,27 @@ pub(crate) struct GuardedCommand<'a> {
     pub(crate) lease: Option<Deadline>,
     /// Where the output of the command goes.
     pub(crate) output: File,
-    /// The file system that it sees; none when it is the host's.
-    pub(crate) view: Option<View>,
+    /// The file system that it sees.
+    pub(crate) view: View,
 }
 
 impl GuardedCommand<'_> {
     /// Starts the guard and its command. Must be called within a tokio runtime.
     pub(crate) async fn spawn(self) -> io::Result<Guarded> {
+        self.account.adopt(&self.workdir)?;
+        let sockets = socket_base(self.account);
+        let sandbox = self
+            .account
+            .confinement()
+            .map(|of| of.sandbox(&self.workdir, &self.view, &sockets));
         let args = GuardArgs {
-            account: self.account.ids(),
+            sandbox: sandbox.transpose()?,
+            account: self.account.of(&self.workdir).ids(),
             lock: self.lock,
             cgroup: self.cgroup,
             workdir: Some(self.workdir),
             lease_ns: self.lease.map(Deadline::boottime_ns),
-            view: self.view,
+            view: Some(self.view),
             unwatched: false,
             command: self.command,
         };

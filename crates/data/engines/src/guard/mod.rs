@@ -17,7 +17,7 @@ mod client;
 mod commands;
 mod run;
 mod spawn;
-mod tree;
+pub(crate) mod tree;
 
 pub use client::GuardProgram;
 pub(crate) use client::{GuardExit, GuardPipe, GuardedCommand, Signal};

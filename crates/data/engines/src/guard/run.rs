@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::{self, ExitCode};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal as Unix, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
@@ -16,13 +17,14 @@ use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 use nix::unistd::{Gid, Pid, Uid, setgroups, setresgid, setresuid, setsid};
 
-use super::args::GuardArgs;
+use super::args::{GuardArgs, PROBE};
 use super::commands::{Command, CommandReader};
 use super::spawn::spawn_engine;
 use super::tree::{self, Ended};
 use super::{EXIT_KILLED, EXIT_LEASE_LAPSED, EXIT_LOCKED, EXIT_NODE_GONE, EXIT_NOT_STARTED};
 use crate::clock::Deadline;
-use crate::root;
+use crate::confine::Means;
+use crate::{account, root};
 
 /// Runs the guard: `args` are those after the word `guard` on the command line. Returns when
 /// nothing that it started is left, with the engine's own exit status (128 and the signal's number
@@ -32,6 +34,13 @@ use crate::root;
 /// only, and the engine's parent-death signal follows it.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let mut args = args.into_iter().peekable();
+    if args.next_if(|first| first == PROBE).is_some() {
+        return match serde_json::to_writer(io::stdout(), &Means::try_all()) {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => refuse(&error.to_string()),
+        };
+    }
     let args = match GuardArgs::parse(args) {
         Ok(args) => args,
         Err(why) => return refuse(&why),
@@ -63,12 +72,20 @@ fn run_in_place(args: &GuardArgs) -> io::Error {
     }
 }
 
-/// Enters the root that the engine is to run in, if there is one.
+/// Enters the root and the namespaces that the engine is to run in.
 fn take_view(args: &GuardArgs) -> io::Result<()> {
-    match &args.view {
-        Some(view) => root::enter(view, args.account.map(|(uid, _)| uid)),
-        None => Ok(()),
+    let sandbox = args.sandbox.as_ref();
+    let means = sandbox.map(|sandbox| sandbox.means).unwrap_or_default();
+    if let Some((uid, gid)) = args.account.filter(|_| means.accounts && !means.mounts) {
+        account::register(uid, gid).map_err(io::Error::other)?;
     }
+    if let Some(view) = &args.view {
+        root::enter(view, args.account, sandbox.filter(|_| means.mounts))?;
+    }
+    if means.ipc {
+        unshare(CloneFlags::CLONE_NEWIPC)?;
+    }
+    Ok(())
 }
 
 fn become_account(args: &GuardArgs) -> io::Result<()> {

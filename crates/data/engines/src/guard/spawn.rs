@@ -1,4 +1,4 @@
-//! Starts the engine below the guard: the only unsafe code of this crate.
+//! Starts the engine below the guard.
 #![allow(unsafe_code)]
 
 use std::io;
@@ -11,6 +11,7 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::Pid;
 
 use super::args::GuardArgs;
+use crate::confine::Sandbox;
 
 /// Starts the engine: it dies with the guard, and is in the control group from its first
 /// instruction. Its output goes where the guard's errors go.
@@ -25,6 +26,15 @@ pub(super) fn spawn_engine(args: &GuardArgs, group: Option<OwnedFd>) -> io::Resu
     if let Some(dir) = &args.workdir {
         command.current_dir(dir);
     }
+    let sandbox = args.sandbox.as_ref();
+    if let Some(home) = sandbox
+        .filter(|sandbox| !sandbox.means.mounts)
+        .and_then(|sandbox| sandbox.own.first())
+    {
+        // It has no `/tmp` of its own, and may not use the host's.
+        command.env("TMPDIR", home);
+    }
+    let mut restriction = sandbox.map(Sandbox::restriction).transpose()?;
     let prepare = move || {
         prctl::set_pdeathsig(Signal::SIGKILL)?;
         // The guard may have died before the line above: then nobody would send the signal.
@@ -36,11 +46,10 @@ pub(super) fn spawn_engine(args: &GuardArgs, group: Option<OwnedFd>) -> io::Resu
         }
         // The guard blocks signals; a blocked signal stays blocked across exec.
         SigSet::empty().thread_set_mask()?;
-        Ok(())
+        restriction.take().map_or(Ok(()), |restrict| restrict())
     };
-    // SAFETY: between fork and exec `prepare` makes only the system calls prctl, getppid, write and
-    // rt_sigprocmask on values that it owns; it allocates nothing and takes no lock. The guard has
-    // one thread, so even that would find no lock held.
+    // SAFETY: between fork and exec `prepare` makes system calls on values that it owns, and frees them. The guard has one
+    // thread, so the allocator finds no lock held.
     unsafe {
         command.pre_exec(prepare);
     }

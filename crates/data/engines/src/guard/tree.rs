@@ -53,7 +53,7 @@ pub(super) fn kill_all(engine: Pid, cgroup_kill: Option<&OwnedFd>) {
         if let Some(file) = cgroup_kill {
             let _ = nix::unistd::write(file, b"1");
         }
-        for pid in descendants() {
+        for pid in descendants(getpid()) {
             let _ = kill(pid, Signal::SIGKILL);
         }
         let (_, left) = reap(engine);
@@ -65,9 +65,9 @@ pub(super) fn kill_all(engine: Pid, cgroup_kill: Option<&OwnedFd>) {
     }
 }
 
-/// Everything below this process, nearest first: a parent is killed before it can start another
+/// Everything below a process, nearest first: a parent is killed before it can start another
 /// child.
-fn descendants() -> Vec<Pid> {
+pub(crate) fn descendants(of: Pid) -> Vec<Pid> {
     let mut children: HashMap<i32, Vec<i32>> = HashMap::new();
     let Ok(entries) = fs::read_dir("/proc") else {
         return Vec::new();
@@ -87,7 +87,7 @@ fn descendants() -> Vec<Pid> {
     }
     let mut found = Vec::new();
     let mut seen = HashSet::new();
-    let mut level = vec![getpid().as_raw()];
+    let mut level = vec![of.as_raw()];
     while !level.is_empty() {
         level = level
             .iter()

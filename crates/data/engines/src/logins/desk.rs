@@ -14,6 +14,7 @@ use super::bind::{Outcome, Request, answer, message_bytes, read};
 use super::peer::user_of;
 use super::{BEFORE_MEMBER, BEFORE_USER};
 use crate::account::EngineAccount;
+use crate::confine::owners;
 
 /// How long a client may take for all that it asks. Engines ask once, and go.
 const CLIENT_WAIT: Duration = Duration::from_secs(10);
@@ -94,7 +95,9 @@ impl LoginDesk {
             let (judge, own, account) = (judge.clone(), self.address, self.account);
             tokio::spawn(async move {
                 let user = user_of(from, own);
-                if user.is_some_and(|user| user == account || user == 0) {
+                if user
+                    .is_some_and(|user| user == account || user == 0 || owners::IDS.contains(&user))
+                {
                     // One that goes before it has its answer does not want it.
                     let _ = tokio::time::timeout(CLIENT_WAIT, serve(client, &judge)).await;
                 } else {

@@ -1,10 +1,8 @@
 //! The accounts and procedures that every cluster has, as RDS has them. All of it can be run again at any time.
 //!
 //! The master user has what RDS gives it: not `SUPER`, `FILE` or `SHUTDOWN`. In MySQL it cannot touch the administrator either,
-//! who alone is a `SYSTEM_USER`. MariaDB cannot keep who may create users and
-//! write to the database `mysql` from getting more; what a server can do to its host is bounded by its account, and made
-//! harder by `secure_file_priv` and `symbolic_links` (see `config`). `SET USER`, by which dumps keep their definers, adds
-//! nothing to that: a routine may name the administrator as its definer, and the account could be taken over anyway.
+//! who alone is a `SYSTEM_USER`. MariaDB cannot protect its grant tables from the master user, so the plugin
+//! `quorate_limits.c` takes those privileges from sessions and routines.
 
 use super::REPLICATION_USER;
 use super::admin::{identifier, literal};

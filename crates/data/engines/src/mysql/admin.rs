@@ -1,6 +1,8 @@
 //! The administrator's connection to a server on this machine.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use mysql_async::prelude::Queryable;
@@ -40,6 +42,8 @@ pub(super) fn plain_session(flavour: Flavour) -> String {
 pub(super) struct AdminConnection {
     options: Opts,
     kept: Mutex<Option<Conn>>,
+    /// Connections that this one and its siblings have begun.
+    begun: Arc<AtomicU64>,
 }
 
 impl std::fmt::Debug for AdminConnection {
@@ -69,6 +73,7 @@ impl AdminConnection {
             .setup(vec![format!("{}; {quiet}", plain_session(flavour))]);
         AdminConnection {
             options: options.into(),
+            begun: Arc::default(),
             kept: Mutex::new(None),
         }
     }
@@ -77,8 +82,18 @@ impl AdminConnection {
     pub(super) fn another(&self) -> AdminConnection {
         AdminConnection {
             options: self.options.clone(),
+            begun: self.begun.clone(),
             kept: Mutex::new(None),
         }
+    }
+
+    async fn open(&self) -> Result<Conn, mysql_async::Error> {
+        self.begun.fetch_add(1, Ordering::Relaxed);
+        Conn::new(self.options.clone()).await
+    }
+
+    pub(super) fn begun(&self) -> u64 {
+        self.begun.load(Ordering::Relaxed)
     }
 
     /// An option file with which a tool comes in as the administrator.
@@ -93,7 +108,7 @@ impl AdminConnection {
 
     /// Lets a connection be made, and keeps it.
     pub(super) async fn connect(&self) -> Result<(), mysql_async::Error> {
-        let connection = Conn::new(self.options.clone()).await?;
+        let connection = self.open().await?;
         *self.kept.lock().await = Some(connection);
         Ok(())
     }
@@ -118,7 +133,7 @@ impl AdminConnection {
             // A connection that does not come back from here is of no more use: it is dropped.
             let mut connection = match kept.take() {
                 Some(connection) => connection,
-                None => Conn::new(self.options.clone()).await?,
+                None => self.open().await?,
             };
             let rows = connection.query(sql).await;
             if !matches!(&rows, Err(error) if error.is_fatal()) {
@@ -147,7 +162,7 @@ impl AdminConnection {
         statements: &[&str],
     ) -> Result<(), EngineError> {
         let asking = async {
-            let mut connection = Conn::new(self.options.clone()).await?;
+            let mut connection = self.open().await?;
             for sql in statements {
                 connection.query_drop(*sql).await?;
             }

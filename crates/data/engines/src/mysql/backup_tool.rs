@@ -145,23 +145,24 @@ impl MysqlServer {
     }
 }
 
-/// Whether Aria tables were created, altered, renamed or dropped while the tool worked, by the list that the server keeps for it.
+/// Whether tables outside InnoDB were created, altered, renamed or dropped while the tool worked, by the server's list.
 /// The tool can then leave their files out, and still report success.
-fn has_changed_aria_tables(data: &Path) -> io::Result<bool> {
+fn has_changed_other_tables(data: &Path) -> io::Result<bool> {
+    const ENGINES: [&[u8]; 5] = [b"Aria", b"MyISAM", b"MRG_MyISAM", b"CSV", b"ARCHIVE"];
     let changes = match fs::read(data.join("ddl.log")) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(false),
         changes => changes?,
     };
     Ok(changes
         .split(|byte| *byte == b'\t')
-        .any(|field| field == b"Aria"))
+        .any(|field| ENGINES.contains(&field)))
 }
 
 /// Gives a copy the binary log up to the place that the tool has noted in it, unless the copy cannot be trusted.
 fn complete(from: &Path, copy: &Path) -> io::Result<()> {
-    if has_changed_aria_tables(from)? {
+    if has_changed_other_tables(from)? {
         return Err(io::Error::other(
-            "the definitions of Aria tables were changed meanwhile",
+            "the definitions of tables outside InnoDB were changed meanwhile",
         ));
     }
     let read = |prefix: &&str| fs::read_to_string(copy.join(format!("{prefix}binlog_info"))).ok();

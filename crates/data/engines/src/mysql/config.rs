@@ -289,6 +289,10 @@ impl MysqlConfig {
     ) -> Vec<(&'static str, String)> {
         let mut owned = Vec::new();
         if let Some(plugins) = &additions.plugins {
+            if plugins.limits {
+                // Users could uninstall it otherwise.
+                owned.push(("rds_limits", String::from("FORCE_PLUS_PERMANENT")));
+            }
             owned.extend([
                 ("plugin_dir", plugins.folder.to_string_lossy().into_owned()),
                 (

@@ -4,6 +4,7 @@
 //! that nobody but the running node knows. Followers come with a client certificate ([`REPLICATION_USER`]).
 
 mod accounts;
+mod activity;
 mod additions;
 mod admin;
 mod archiving;

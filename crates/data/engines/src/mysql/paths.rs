@@ -141,7 +141,7 @@ impl MysqlPaths {
     /// What the server shows to its clients.
     #[must_use]
     pub fn server_tls(&self) -> TlsFiles {
-        self.folder.tls("server")
+        self.folder.sql_server_tls()
     }
 
     /// What this member shows to the server that it follows.

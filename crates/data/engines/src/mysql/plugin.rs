@@ -1,5 +1,6 @@
 //! The plugins that servers get: by one they answer what drivers of Aurora's ask them, by the other users come in with tokens.
-//! Their sources are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`.
+//! Their sources are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. MariaDB also gets
+//! `quorate_limits.c`, which keeps `SUPER` and `FILE` from users.
 //!
 //! This program carries them built. A server takes plugins from one folder alone: that one has links to all those of the
 //! installation beside ours. Each version of the server's program has to show once that it fits each of them: a plugin that does not fit could end every server at a client's question.
@@ -106,6 +107,20 @@ static TOKENS_OF_MYSQL: Plugin = Plugin {
     ..TOKENS
 };
 
+/// The feature that is lost if MariaDB does not load [`LIMITS`].
+pub(super) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from the master user";
+
+static LIMITS: Plugin = Plugin {
+    name: "quorate_limits.so",
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_limits.so")),
+    trial: Trial::Answer {
+        question: "BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR 1227 DO 0; SET GLOBAL general_log = 0; \
+                   SIGNAL SQLSTATE '45000'; END;\n",
+        option: "--rds-limits=FORCE",
+    },
+    loss: LIMITS_LOSS,
+};
+
 /// What of ours a server finds, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Plugins {
@@ -116,6 +131,8 @@ pub(super) struct Plugins {
     pub(super) aurora: bool,
     /// Whether users can come in with tokens.
     pub(super) tokens: bool,
+    /// Whether MariaDB keeps `SUPER` and `FILE` from users.
+    pub(super) limits: bool,
 }
 
 impl Plugins {
@@ -130,7 +147,11 @@ impl Plugins {
             Flavour::Mariadb => (&AURORA, &TOKENS),
             Flavour::Mysql => (&AURORA_OF_MYSQL, &TOKENS_OF_MYSQL),
         };
-        let all = [(self.aurora, aurora), (self.tokens, tokens)];
+        let all = [
+            (self.aurora, aurora),
+            (self.tokens, tokens),
+            (self.limits, &LIMITS),
+        ];
         all.into_iter()
             .filter_map(|(has, plugin)| has.then_some(plugin))
     }
@@ -253,7 +274,8 @@ pub(super) async fn provide(
 ) -> Option<Plugins> {
     let _one = TRYING.lock().await;
     let flavour = host.install.flavour;
-    let with = |aurora: bool, tokens: bool| Plugins {
+    let with = |aurora: bool, tokens: bool, limits: bool| Plugins {
+        limits,
         flavour,
         folder: PathBuf::new(),
         aurora,
@@ -262,11 +284,12 @@ pub(super) async fn provide(
     let found = with(
         is_clusters
             && (flavour == Flavour::Mariadb || host.install.version >= AURORA_SINCE)
-            && provide_one(host, paths, with(true, false)).await,
-        provide_one(host, paths, with(false, true)).await,
+            && provide_one(host, paths, with(true, false, false)).await,
+        provide_one(host, paths, with(false, true, false)).await,
+        flavour == Flavour::Mariadb && provide_one(host, paths, with(false, false, true)).await,
     );
     let found = found.place(host);
-    if !found.aurora && !found.tokens {
+    if found.all().count() == 0 {
         return None;
     }
     // Each has shown by itself that it fits.

@@ -29,6 +29,7 @@ const TABLE: &str = "mysql.rds_configuration";
 /// The procedures with their parameters and bodies.
 ///
 /// None leaves a session of a writer's unlogged, be it interrupted where it may: what that wrote later would be on one server.
+/// On MariaDB, `quorate_limits.c` lists the statements that need an administrator.
 const PROCEDURES: [(&str, &str); 9] = [
     ("rds_kill(IN thread BIGINT)", "KILL CONNECTION thread"),
     ("rds_kill_query(IN thread BIGINT)", "KILL QUERY thread"),

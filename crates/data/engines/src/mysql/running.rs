@@ -87,7 +87,8 @@ impl RunningMysql {
         (admin, admin_password): (AdminAccount, &str),
     ) -> RunningMysql {
         let flavour = install.flavour;
-        let connection = || AdminConnection::new(flavour, &paths.socket(), admin_password);
+        let first = AdminConnection::new(flavour, &paths.socket(), admin_password);
+        let connection = || first.another();
         RunningMysql {
             admin: connection(),
             log_admin: connection(),

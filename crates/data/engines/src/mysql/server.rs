@@ -40,9 +40,15 @@ pub struct MysqlHost {
 impl MysqlHost {
     /// The programs' view of the file system: of the host the member's folder, its socket's, and what servers get beside
     /// their installations.
-    pub(super) fn view(&self, paths: &MysqlPaths) -> Option<View> {
+    pub(super) fn view(&self, paths: &MysqlPaths) -> View {
         let [folder, socket] = paths.folder().shown();
-        self.install.place.view(&[folder, socket, &self.modules])
+        let MysqlInstall {
+            place,
+            server,
+            installer,
+            ..
+        } = &self.install;
+        place.view(&[server, installer], &[folder, socket, &self.modules])
     }
 }
 

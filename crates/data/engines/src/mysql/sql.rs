@@ -12,8 +12,8 @@ use super::{
     keep_up, set_master_password, temporary, wait_for_standby,
 };
 use crate::{
-    Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation, SettingsTaken,
-    SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
+    SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
 };
 
 /// Bytes of the administrator's password, which each start makes anew.
@@ -48,6 +48,15 @@ impl SqlServer for RunningMysql {
         }
     }
 
+    async fn reload_certificates(&self) -> Result<(), EngineError> {
+        // Neither statement is logged for followers.
+        let reload = match self.flavour() {
+            super::Flavour::Mariadb => "FLUSH LOCAL SSL",
+            super::Flavour::Mysql => "ALTER INSTANCE RELOAD TLS",
+        };
+        self.run("reload the certificates", reload).await
+    }
+
     async fn settings_taken(&self) -> Result<SettingsTaken, EngineError> {
         Ok(self.settings_taken().await)
     }
@@ -72,6 +81,10 @@ impl SqlServer for RunningMysql {
     async fn cancel(&self, _packet: &[u8]) -> Result<bool, EngineError> {
         // Its protocol has no such requests.
         Ok(false)
+    }
+
+    async fn activity(&self) -> Result<Activity, EngineError> {
+        super::activity::read(self).await
     }
 
     async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {

@@ -23,7 +23,10 @@ const SHARED: &str = "ibtmp1";
 pub(super) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, EngineError> {
     let process = server.process();
     let pid = process.pid().ok_or_else(|| process.not_running())?;
-    let (folder, account) = (server.paths().tmp(), server.account().clone());
+    let (folder, account) = (
+        server.paths().tmp(),
+        server.account().of(server.paths().root()),
+    );
     let measured = blocking(move || {
         let nameless = match nameless_bytes(pid) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {

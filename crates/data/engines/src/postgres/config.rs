@@ -20,6 +20,7 @@ use super::shared_standby::PAUSE_COMMAND;
 use super::token_users::token_rules;
 use super::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 use crate::account::EngineAccount;
+use crate::confine::owners;
 use crate::durable;
 use crate::error::EngineError;
 use crate::folder::TlsFiles;
@@ -296,6 +297,12 @@ fn render_ident(account: &EngineAccount) -> String {
         .flatten();
     let mut users = vec![String::from("root"), account.name().to_owned()];
     users.extend(node.map(|user| user.name));
+    // Only the server's own resource can enter the folder of its socket.
+    users.extend(
+        account
+            .is_per_resource()
+            .then(|| format!("/{}", owners::NAME_PATTERN)),
+    );
     users.sort();
     users.dedup();
     users

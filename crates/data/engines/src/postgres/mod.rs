@@ -1,5 +1,6 @@
 //! One PostgreSQL member: its folder, its configuration, its server, and the questions asked of it.
 
+mod activity;
 mod admin;
 mod archiving;
 mod barrier;

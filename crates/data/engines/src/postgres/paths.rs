@@ -163,7 +163,7 @@ impl MemberPaths {
     /// What the server shows to its clients.
     #[must_use]
     pub fn server_tls(&self) -> TlsFiles {
-        self.folder.tls("server")
+        self.folder.sql_server_tls()
     }
 
     /// What this member shows to the server that it copies and follows.

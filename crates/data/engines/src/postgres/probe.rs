@@ -7,6 +7,7 @@ use tokio_postgres::{Client, Row};
 
 use super::position::{TimelineId, WalPosition};
 use crate::error::EngineError;
+use crate::replay_wait::ReplayWait;
 
 /// Where a server stands in its log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,6 +94,8 @@ pub struct FollowerLag {
     /// Whether it has stopped to apply what it receives: on order, or because its upstream was given more of something
     /// than it has, as of `max_connections`. Then it goes on once it was started with as much.
     pub paused: bool,
+    /// Why it applies nothing at this moment.
+    pub wait: Option<ReplayWait>,
 }
 
 /// Where the server stands.
@@ -261,7 +264,10 @@ pub async fn follower_lag(client: &Client) -> Result<Option<FollowerLag>, Engine
                pg_last_wal_replay_lsn()::text,
                extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8,
                coalesce(w.status = 'streaming', false),
-               CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END
+               CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
+               (SELECT wait_event = 'RecoveryApplyDelay' FROM pg_stat_get_activity(NULL)
+                 WHERE backend_type = 'startup'
+                   AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^Recovery(Conflict|ApplyDelay)'))
           FROM (SELECT 1) one LEFT JOIN pg_stat_wal_receiver w ON true";
     let rows = ask(client, "ask for the lag", QUERY, &[]).await?;
     let row = rows.first().ok_or_else(|| unexpected("no row"))?;
@@ -282,6 +288,13 @@ pub async fn follower_lag(client: &Client) -> Result<Option<FollowerLag>, Engine
         seconds,
         streaming,
         paused: get::<Option<bool>>(row, 5)?.unwrap_or(false),
+        wait: get::<Option<bool>>(row, 6)?.map(|is_delay| {
+            if is_delay {
+                ReplayWait::Delay
+            } else {
+                ReplayWait::Session
+            }
+        }),
     }))
 }
 

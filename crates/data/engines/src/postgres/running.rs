@@ -140,7 +140,7 @@ impl RunningPostgres {
                 }
             }
             tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(LOOK_PAUSE_MAX);
+            pause = (since.elapsed() / 10).clamp(LOOK_PAUSE_MIN, LOOK_PAUSE_MAX);
         }
     }
 

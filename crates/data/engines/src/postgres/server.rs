@@ -35,7 +35,7 @@ pub struct PostgresHost {
 
 impl PostgresHost {
     /// What the programs see: of the host the member's folder, its socket's, the modules, and the folders in `also`.
-    pub(super) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> Option<View> {
+    pub(super) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> View {
         let [folder, socket] = paths.folder().shown();
         self.install
             .view(&[&[folder, socket, &self.modules], also].concat())

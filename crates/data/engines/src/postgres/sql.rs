@@ -11,8 +11,8 @@ use super::{
     follower_lag, keep_password_users, keep_up, set_master_password, temporary,
 };
 use crate::{
-    Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation, SettingsTaken,
-    SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
+    SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
 };
 
 #[async_trait]
@@ -31,6 +31,14 @@ impl SqlServer for RunningPostgres {
 
     async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError> {
         self.stop(mode, within).await
+    }
+
+    async fn reload_certificates(&self) -> Result<(), EngineError> {
+        let process = self.process();
+        process
+            .signal(crate::guard::Signal::Hangup)
+            .then_some(())
+            .ok_or_else(|| process.not_running())
     }
 
     async fn settings_taken(&self) -> Result<SettingsTaken, EngineError> {
@@ -55,6 +63,10 @@ impl SqlServer for RunningPostgres {
 
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError> {
         Ok(self.deliver_cancel(packet).await? == CancelOutcome::Delivered)
+    }
+
+    async fn activity(&self) -> Result<Activity, EngineError> {
+        super::activity::read(&*self.admin().await?).await
     }
 
     async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {

@@ -328,6 +328,10 @@ impl PostgresTools {
     pub async fn controldata(&self) -> Result<ControlData, EngineError> {
         let doing = || EngineError::io("run pg_controldata");
         let install = &self.host.install;
+        self.host
+            .account
+            .adopt(self.paths.root())
+            .map_err(EngineError::io("change the owner of the data"))?;
         let command = install.command("pg_controldata", &[], &[self.paths.root()]);
         let run = tokio::process::Command::from(command)
             .arg("-D")

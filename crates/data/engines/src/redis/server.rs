@@ -93,7 +93,9 @@ impl RedisServer {
             lease,
             listen: config.listen,
             stop: Signal::Terminate,
-            view: install.place.view(&paths.folder().shown()),
+            view: install
+                .place
+                .view(&[&install.program], &paths.folder().shown()),
         });
         Ok(RunningRedis {
             process: process.await?,

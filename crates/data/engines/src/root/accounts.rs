@@ -10,19 +10,24 @@ use std::path::Path;
 
 use nix::unistd::{Group, User};
 
+use crate::confine::owners;
+
 /// Writes `passwd` and `group` to `folder`: those of the image, with the host's accounts in place of others of the same name
 /// or number.
-pub(super) fn write(image: &Path, folder: &Path, uids: &[u32]) -> io::Result<()> {
+pub(super) fn write(image: &Path, folder: &Path, ids: &[(u32, u32)]) -> io::Result<()> {
     let (mut users, mut groups) = (Vec::new(), Vec::new());
-    for uid in uids {
-        let Some(user) = User::from_uid((*uid).into())? else {
+    for &(uid, gid) in ids {
+        let name = if owners::IDS.contains(&uid) {
+            owners::name(uid)
+        } else if let Some(user) = User::from_uid(uid.into())? {
+            user.name
+        } else {
             continue;
         };
-        let (name, gid) = (&user.name, user.gid);
         users.push(format!(
             "{name}:x:{uid}:{gid}::/nonexistent:/usr/sbin/nologin"
         ));
-        let group = Group::from_gid(gid)?.map_or_else(|| name.clone(), |group| group.name);
+        let group = Group::from_gid(gid.into())?.map_or_else(|| name.clone(), |group| group.name);
         groups.push(format!("{group}:x:{gid}:"));
     }
     for (name, own) in [("passwd", users), ("group", groups)] {

@@ -122,6 +122,8 @@ impl EngineRoot {
         View {
             root: self.folder.clone(),
             shown,
+            programs: Vec::new(),
+            signals_server: false,
             beside: None,
         }
     }

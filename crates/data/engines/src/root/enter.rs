@@ -11,11 +11,17 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{chdir, getegid, geteuid, pivot_root};
 
+use super::host_parts::{self, mount_memory, within};
 use super::skeleton::{Shown, Skeleton, bind, during, make_place, seal};
 use super::{accounts, time_zones};
+use crate::confine::Sandbox;
 
 /// What every program finds at the same path as outside.
-const ALWAYS: [&str; 4] = ["/dev", "/proc", "/sys", "/tmp"];
+const ALWAYS: [&str; 2] = ["/proc", "/sys"];
+/// A program without a sandbox shares these with the host too.
+const SCRATCH: [&str; 2] = ["/dev", "/tmp"];
+/// The tree of a host's engine grows over this folder: every host has it, and no engine needs it.
+const BASE_ON_HOST: &str = "/dev/pts";
 /// With these a server finds others by their names.
 const NAMES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
 /// Files that are made for the tree lie in this folder of it.
@@ -29,12 +35,32 @@ pub(super) const HOST: &str = "/";
 /// What a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct View {
-    /// The root's folder; `/` for the host's own file system, of which all is shown.
+    /// The root's folder; `/` for the host's own file system.
     pub(crate) root: PathBuf,
     /// Folders of the host that are at the same paths there; those that do not exist are left out.
     pub(crate) shown: Vec<PathBuf>,
+    /// The host's programs that it runs.
+    pub(crate) programs: Vec<PathBuf>,
+    /// Whether it must be able to signal a server that another guard runs.
+    pub(crate) signals_server: bool,
     /// Another root that is seen, too.
     pub(crate) beside: Option<Beside>,
+}
+
+impl View {
+    /// The view of a program that works together with another one. The other's root is seen at `at`, unless it is the same.
+    pub(crate) fn with(mut self, other: View, at: &Path) -> View {
+        self.programs.extend(other.programs);
+        self.beside = (self.root != other.root).then(|| Beside {
+            root: other.root,
+            at: at.to_path_buf(),
+        });
+        self
+    }
+
+    fn is_of_host(&self) -> bool {
+        self.root == Path::new(HOST)
+    }
 }
 
 /// A root that is seen in a folder, so that programs of two roots work together.
@@ -47,54 +73,57 @@ pub(crate) struct Beside {
 }
 
 /// Takes this process into the root. `account` is whom the engine will run as, if not as this process. Only a process with one
-/// thread can do so, and there is no way back.
+/// thread can do so, and there is no way back. With a sandbox, it sees no other paths of the host than the sandbox has.
 ///
 /// # Errors
 /// Those of the system, with what was being done; the process must end then.
-pub(crate) fn enter(view: &View, account: Option<u32>) -> io::Result<()> {
-    let own = geteuid();
-    leave_host(own.is_root())?;
+pub(crate) fn enter(
+    view: &View,
+    account: Option<(u32, u32)>,
+    sandbox: Option<&Sandbox>,
+) -> io::Result<()> {
+    let sees_host = view.is_of_host() && sandbox.is_none();
+    if sees_host && view.beside.is_none() {
+        return Ok(());
+    }
+    leave_host(geteuid().is_root())?;
     // Unmounts of the host reach this tree, ours nobody.
     let flags = MsFlags::MS_REC | MsFlags::MS_SLAVE;
     mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?;
-    if view.root == Path::new(HOST) {
-        return match &view.beside {
-            Some(beside) => bind(&beside.root, &beside.at).and_then(|()| seal(&beside.at)),
-            None => Ok(()),
-        };
+    if let Some(beside) = view.beside.as_ref().filter(|_| sees_host) {
+        return bind(&beside.root, &beside.at).and_then(|()| seal(&beside.at));
     }
-    let image = OpenOptions::new()
+    let opened = OpenOptions::new()
         .read(true)
         .custom_flags((OFlag::O_PATH | OFlag::O_DIRECTORY).bits())
         .open(&view.root)
         .map_err(during("open", &view.root))?;
-    let image = (
-        PathBuf::from(format!("/proc/self/fd/{}", image.as_raw_fd())),
-        image,
-    );
-    // The tree grows over the root's own folder: that is there, and nobody here needs it under this name any more.
-    let base = view.root.as_path();
-    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
-    mount(Some("quorate"), base, Some("tmpfs"), flags, Some(TREE))
-        .map_err(|e| during("mount a file system in memory over", base)(e.into()))?;
+    let image = PathBuf::from(format!("/proc/self/fd/{}", opened.as_raw_fd()));
+    // The tree grows over a root's own folder: that is there, and nobody here needs it under this name any more.
+    let base = if view.is_of_host() {
+        Path::new(BASE_ON_HOST)
+    } else {
+        &view.root
+    };
+    mount_memory(base, TREE)?;
     let made = base.join(MADE);
     make_place(&made, true)?;
-    let uids: Vec<u32> = [own.as_raw()].into_iter().chain(account).collect();
-    accounts::write(&image.0, &made, &uids)?;
-    let skeleton = Skeleton {
-        base,
-        image: &image.0,
-    };
-    let zones = time_zones::complete(&image.0, &made, &Path::new(HOST).join(MADE))?;
-    let mut shown = all_shown(view, &made);
-    shown.extend(zones.clone());
-    skeleton.build(&shown)?;
-    if let Some(zones) = zones {
-        seal(&base.join(zones.at))?;
+    let ids: Vec<_> = [(geteuid().as_raw(), getegid().as_raw())]
+        .into_iter()
+        .chain(account)
+        .collect();
+    accounts::write(&image, &made, &ids)?;
+    let shown = all_shown(view, &made, sandbox)?;
+    match sandbox.filter(|_| view.is_of_host()) {
+        Some(sandbox) => lay_host(base, &shown, sandbox)?,
+        None => lay_root(base, &image, shown)?,
     }
-    if let Some(beside) = &view.beside {
-        let at = beside.at.strip_prefix(HOST).unwrap_or(&beside.at);
-        seal(&base.join(at))?;
+    let shared = sandbox.into_iter().flat_map(|sandbox| &sandbox.shared);
+    for path in shared.chain(view.beside.as_ref().map(|beside| &beside.at)) {
+        let place = within(base, path);
+        if place.is_dir() {
+            seal(&place)?;
+        }
     }
     seal(base)?;
     chdir(base)?;
@@ -104,27 +133,59 @@ pub(crate) fn enter(view: &View, account: Option<u32>) -> io::Result<()> {
     Ok(chdir("/")?)
 }
 
-fn all_shown(view: &View, made: &Path) -> Vec<Shown> {
-    let always = ALWAYS.iter().map(Path::new);
-    let folders = always.chain(view.shown.iter().map(PathBuf::as_path));
-    let folders = folders.filter(|path| path.is_dir()).map(Shown::folder);
-    let names = NAMES.iter().filter(|path| Path::new(path).is_file());
-    let names = names.map(|path| (path.trim_start_matches('/'), PathBuf::from(path)));
-    let accounts = ["passwd", "group"].map(|name| (name, made.join(name)));
-    let accounts = accounts.map(|(name, source)| (["etc/", name].concat(), source));
-    let files = names
-        .map(|(at, source)| (at.to_owned(), source))
-        .chain(accounts);
-    let files = files.map(|(at, source)| Shown {
-        at: at.into(),
-        source,
+fn lay_host(base: &Path, shown: &[Shown], sandbox: &Sandbox) -> io::Result<()> {
+    let image = &base.join(MADE).join("empty");
+    make_place(image, true)?;
+    Skeleton { base, image }.build(shown)?;
+    host_parts::show(base, &sandbox.programs)
+}
+
+fn lay_root(base: &Path, image: &Path, mut shown: Vec<Shown>) -> io::Result<()> {
+    let names = NAMES.iter().map(Path::new).filter(|path| path.is_file());
+    shown.extend(names.map(|path| Shown {
         is_folder: false,
-    });
-    let beside = view.beside.as_ref().map(|beside| Shown {
-        source: beside.root.clone(),
-        ..Shown::folder(&beside.at)
-    });
-    folders.chain(files).chain(beside).collect()
+        ..Shown::folder(path)
+    }));
+    let zones = time_zones::complete(image, &base.join(MADE), &Path::new(HOST).join(MADE))?;
+    shown.extend(zones.clone());
+    Skeleton { base, image }.build(&shown)?;
+    zones.map_or(Ok(()), |zones| seal(&base.join(zones.at)))
+}
+
+fn all_shown(view: &View, made: &Path, sandbox: Option<&Sandbox>) -> io::Result<Vec<Shown>> {
+    let folders = match sandbox {
+        Some(sandbox) => [&sandbox.own[..], &sandbox.shared].concat(),
+        None => [&view.shown[..], &SCRATCH.map(PathBuf::from)].concat(),
+    };
+    let folders = ALWAYS
+        .iter()
+        .map(Path::new)
+        .chain(folders.iter().map(PathBuf::as_path));
+    let mut shown: Vec<Shown> = folders
+        .filter(|path| path.is_dir())
+        .map(Shown::folder)
+        .collect();
+    shown.extend(["passwd", "group"].map(|name| Shown {
+        at: Path::new("etc").join(name),
+        source: made.join(name),
+        is_folder: false,
+    }));
+    if sandbox.is_some() {
+        shown.extend(host_parts::scratch(made)?);
+    }
+    if let Some(beside) = &view.beside {
+        let mut source = beside.root.clone();
+        if let Some(sandbox) = sandbox.filter(|_| source == Path::new(HOST)) {
+            source = made.join("host");
+            make_place(&source, true)?;
+            host_parts::show(&source, &sandbox.programs)?;
+        }
+        shown.push(Shown {
+            source,
+            ..Shown::folder(&beside.at)
+        });
+    }
+    Ok(shown)
 }
 
 /// Gets mounts of its own, and where this is not root the right to make some: as the only user of a namespace of users, in

@@ -5,8 +5,10 @@
 //!   host                                   what the engine sees
 //!   ROOT/usr, ROOT/lib, ROOT/etc, …  ──▶  /usr, /lib, /etc, …            read-only
 //!   the member's folder, its socket  ──▶  the same paths                 with what is mounted below them
-//!   /dev /proc /sys /tmp             ──▶  the same paths
+//!   /dev /proc /sys /tmp             ──▶  the same paths                 a confined engine has its own /dev and /tmp
 //! ```
+//!
+//! A confined engine of the host gets such a file system too, with the host's programs in place of a root.
 //!
 //! Where programs of two installations work together, as `pg_upgrade` does, the other one's root is seen in a folder.
 //!
@@ -16,6 +18,7 @@
 mod accounts;
 mod engine_root;
 mod enter;
+mod host_parts;
 mod place;
 mod processor;
 mod repair;

@@ -3,10 +3,11 @@
 use std::ffi::OsString;
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::enter::{Beside, HOST};
+use super::enter::HOST;
 use super::{EngineRoot, View};
 
 /// The names in a folder of the host, in their order.
@@ -48,6 +49,16 @@ impl Place {
         }
     }
 
+    /// A file's inode and its time of change; none if it cannot be seen.
+    pub(crate) fn stamp(&self, path: &Path) -> Option<(u64, i64, i64)> {
+        let file = fs::metadata(
+            self.folder()
+                .join(self.resolve(path).ok()?.strip_prefix("/").ok()?),
+        )
+        .ok()?;
+        Some((file.ino(), file.ctime(), file.ctime_nsec()))
+    }
+
     /// Where a path leads to, without links.
     pub(crate) fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         match &self.0 {
@@ -59,22 +70,6 @@ impl Place {
     /// The folder of its root: `/` for the host's own.
     pub(crate) fn folder(&self) -> &Path {
         self.0.as_ref().map_or(Path::new(HOST), EngineRoot::folder)
-    }
-
-    /// What a program there sees that works together with one of `other`, whose root is seen at `at`. None when it sees all
-    /// of the host, and the other one with it.
-    pub(crate) fn view_with(&self, other: &Place, at: &Path, shown: &[&Path]) -> Option<View> {
-        if self == other {
-            return self.view(shown);
-        }
-        Some(View {
-            root: self.folder().to_path_buf(),
-            shown: shown.iter().map(|path| path.to_path_buf()).collect(),
-            beside: Some(Beside {
-                root: other.folder().to_path_buf(),
-                at: at.to_path_buf(),
-            }),
-        })
     }
 
     /// The names in a folder; none where there is no such folder.
@@ -100,10 +95,19 @@ impl Place {
         }
     }
 
-    /// What a program below a guard sees, with these folders of the host; none when it sees all of it.
-    pub(crate) fn view(&self, shown: &[&Path]) -> Option<View> {
-        let shown = shown.iter().map(|path| path.to_path_buf()).collect();
-        self.0.as_ref().map(|root| root.view(shown))
+    /// The view of these programs below a guard, with these folders of the host.
+    pub(crate) fn view(&self, programs: &[&Path], shown: &[&Path]) -> View {
+        let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
+        match &self.0 {
+            Some(root) => root.view(owned(shown)),
+            None => View {
+                root: PathBuf::from(HOST),
+                shown: owned(shown),
+                programs: owned(programs),
+                signals_server: false,
+                beside: None,
+            },
+        }
     }
 
     /// Where the modules of servers there are kept, below the node's folder of modules: a module is tried by one server, and

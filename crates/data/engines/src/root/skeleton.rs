@@ -123,6 +123,10 @@ pub(super) fn make_place(place: &Path, is_folder: bool) -> io::Result<()> {
     if !above.is_dir() {
         make_place(above, true)?;
     }
+    // As a path that ends in `..` is by now.
+    if place.is_dir() {
+        return Ok(());
+    }
     let made = match is_folder {
         true => fs::create_dir(place),
         false => File::create(place).map(drop),

@@ -104,7 +104,11 @@ impl SentinelServer {
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,
-            view: self.host.install.place.view(&paths.folder().shown()),
+            view: self
+                .host
+                .install
+                .place
+                .view(&[&self.host.install.program], &paths.folder().shown()),
         })
         .await?;
         let running = RunningSentinel {

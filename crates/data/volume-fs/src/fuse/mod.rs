@@ -7,6 +7,7 @@ mod options;
 mod serve;
 mod support;
 mod translate;
+mod users;
 mod waiting;
 
 pub use mount::{MountError, Mounted, mount, take_away, take_away_below};

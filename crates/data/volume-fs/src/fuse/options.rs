@@ -14,6 +14,8 @@ pub struct MountOptions {
     /// Whether files change beneath the kernel, as a [`crate::Follower`]'s do. It then caches neither contents nor missing names.
     /// Otherwise it could join the halves of two versions of a page.
     pub direct: bool,
+    /// Two user ids that trade places between the volume and the mount. Engines of different accounts can so use the same files.
+    pub swapped_users: (u32, u32),
 }
 
 impl Default for MountOptions {
@@ -22,6 +24,7 @@ impl Default for MountOptions {
             name: "quorate-volume".to_owned(),
             threads: 16,
             direct: false,
+            swapped_users: (0, 0),
             cached_for: Duration::from_secs(24 * 3600),
         }
     }

@@ -17,7 +17,7 @@ use fuser::{
 
 use super::kernel::{REQUEST_BYTES_MAX, negotiate};
 use super::options::MountOptions;
-use super::translate::{absent, allocation, attr, errno, ino, kind, owner, sought, time};
+use super::translate::{absent, allocation, errno, ino, kind, sought, time};
 use super::waiting::Waiting;
 use crate::error::FsError;
 use crate::filesystem::{FileSystem, RenameHow, SetAttributes};
@@ -31,6 +31,7 @@ pub(super) struct Server {
     fs: Arc<FileSystem>,
     cached_for: Duration,
     direct: bool,
+    pub(super) swapped_users: (u32, u32),
     waiting: Waiting,
 }
 
@@ -40,6 +41,7 @@ impl Server {
             fs,
             cached_for: options.cached_for,
             direct: options.direct,
+            swapped_users: options.swapped_users,
             waiting: Waiting::new(options.threads),
         }
     }
@@ -62,14 +64,14 @@ impl Server {
 
     fn entry(&self, reply: ReplyEntry, made: Result<Attributes, FsError>) {
         match made {
-            Ok(attributes) => reply.entry(&self.cached_for, &attr(&attributes), GENERATION),
+            Ok(attributes) => reply.entry(&self.cached_for, &self.attr(&attributes), GENERATION),
             Err(error) => reply.error(errno(&error)),
         }
     }
 
     fn attributes(&self, reply: ReplyAttr, found: Result<Attributes, FsError>) {
         match found {
-            Ok(attributes) => reply.attr(&self.cached_for, &attr(&attributes)),
+            Ok(attributes) => reply.attr(&self.cached_for, &self.attr(&attributes)),
             Err(error) => reply.error(errno(&error)),
         }
     }
@@ -127,7 +129,7 @@ impl Filesystem for Server {
         self.moved_on(request);
         let set = SetAttributes {
             mode,
-            uid,
+            uid: uid.map(|uid| self.swapped(uid)),
             gid,
             size,
             atime: atime.map(time),
@@ -158,7 +160,7 @@ impl Filesystem for Server {
         let (parent, name) = (ino(parent), name.as_bytes());
         self.entry(
             reply,
-            self.fs.make(parent, name, mode, rdev, owner(request)),
+            self.fs.make(parent, name, mode, rdev, self.owner(request)),
         );
     }
 
@@ -175,7 +177,7 @@ impl Filesystem for Server {
         let (parent, name) = (ino(parent), name.as_bytes());
         self.entry(
             reply,
-            self.fs.make_folder(parent, name, mode, owner(request)),
+            self.fs.make_folder(parent, name, mode, self.owner(request)),
         );
     }
 
@@ -202,7 +204,7 @@ impl Filesystem for Server {
         let target = target.as_os_str().as_bytes();
         self.entry(
             reply,
-            self.fs.make_link(parent, name, target, owner(request)),
+            self.fs.make_link(parent, name, target, self.owner(request)),
         );
     }
 
@@ -267,10 +269,10 @@ impl Filesystem for Server {
     ) {
         self.moved_on(request);
         let (parent, name) = (ino(parent), name.as_bytes());
-        let made = self.fs.make(parent, name, mode, 0, owner(request));
+        let made = self.fs.make(parent, name, mode, 0, self.owner(request));
         match made {
             Ok(attributes) => {
-                let (ttl, attr) = (&self.cached_for, attr(&attributes));
+                let (ttl, attr) = (&self.cached_for, self.attr(&attributes));
                 let flags = if self.direct {
                     DIRECT
                 } else {
@@ -401,7 +403,7 @@ impl Filesystem for Server {
                 at,
                 name,
                 ttl,
-                &attr(found),
+                &self.attr(found),
                 GENERATION,
             )
         });

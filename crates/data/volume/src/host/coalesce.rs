@@ -152,8 +152,12 @@ impl SegmentHost {
 
     /// Takes back some of the pages that segments shared with others that are gone; where to go on in which segment.
     async fn fold(&self, from: BTreeMap<SegmentId, PageId>) -> BTreeMap<SegmentId, PageId> {
-        let mut next = BTreeMap::new();
-        for cell in self.cells() {
+        let (mut next, foldable) = (BTreeMap::new(), self.store.foldable());
+        for cell in self
+            .cells()
+            .into_iter()
+            .filter(|cell| foldable.contains(&cell.id))
+        {
             let page = from.get(&cell.id).copied().unwrap_or_default();
             let (store, segment) = (self.store.clone(), cell.id.clone());
             let folding =

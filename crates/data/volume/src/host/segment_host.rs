@@ -232,4 +232,10 @@ impl SegmentHost {
     pub async fn stopped(&self) -> String {
         self.store.stopped().await.to_string()
     }
+
+    /// Its store, while that may hold unsealed data of an older release.
+    #[must_use]
+    pub fn store_with_old_data(&self) -> Option<SegmentStore> {
+        self.store.has_old_data().then(|| self.store.clone())
+    }
 }

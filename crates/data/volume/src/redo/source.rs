@@ -128,8 +128,8 @@ impl RedoSource {
         })
     }
 
-    /// Begins to read what follows an LSN, up to what is complete. The last moment is `now`, by which that was so; those
-    /// before are the segments'.
+    /// Begins to read what follows an LSN, up to what is complete. The moments are the segments'. Where they have forgotten
+    /// the last one, it is `now`.
     pub async fn read<'a>(
         &'a self,
         complete: &'a Complete,
@@ -138,8 +138,10 @@ impl RedoSource {
     ) -> RedoReading<'a> {
         let to = complete.vdl.max(after);
         let mut moments = self.moments(complete, after).await;
-        moments.retain(|moment| moment.lsn < to && moment.at <= now);
-        moments.push(Moment { lsn: to, at: now });
+        moments.retain(|moment| moment.lsn <= to && moment.at <= now);
+        if moments.last().is_none_or(|last| last.lsn < to) {
+            moments.push(Moment { lsn: to, at: now });
+        }
         moments.reverse();
         RedoReading {
             source: self,

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use crate::protocol::{Change, Record, SegmentId};
 
-use super::codec::{Kind, put_create, put_discard, put_record};
+use super::codec::{Kind, put_create, put_discard, put_sealed_record};
 use super::entry::{Entry, Position};
 use super::error::StoreError;
 use super::layers::Layers;
@@ -125,7 +125,7 @@ impl SegmentStore {
             return;
         }
         let (position, len) = queue.push(segment.number, Kind::Record, |out| {
-            put_record(out, &record);
+            put_sealed_record(out, &record, &self.log().options.cipher);
         });
         let payload = record.change.payload_bytes();
         index.insert(Slot {

@@ -11,6 +11,8 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
+use quorate_seal::Cipher;
+
 use crate::protocol::{
     Change, Compressed, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, VolumeEpoch,
     VolumeId, get_spans, put_spans,
@@ -18,8 +20,8 @@ use crate::protocol::{
 
 use super::entry::Damage;
 
-/// Version 2 adds compressed records. Files of version 1 are read unchanged.
-pub(super) const FILE_VERSION: u32 = 2;
+/// Version 2 adds compressed records, and version 3 sealed ones. Older files are read unchanged.
+pub(super) const FILE_VERSION: u32 = 3;
 pub(super) const FILE_HEADER_BYTES: usize = 64;
 pub(super) const BATCH_HEADER_BYTES: usize = 20;
 pub(super) const FRAME_HEADER_BYTES: usize = 20;
@@ -176,14 +178,43 @@ const IMAGE: u8 = 2;
 const DISCARD: u8 = 3;
 const COMPRESSED_IMAGE: u8 = 4;
 const COMPRESSED_SPANS: u8 = 5;
+/// A sealed change of another kind follows. Only a node's own log has these.
+const SEALED: u8 = 6;
+const PLACE_BYTES: usize = 33;
 
 pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
+    put_place(out, record);
+    put_change(out, &record.change);
+}
+
+/// The record's place stays readable, so that a start decrypts nothing.
+pub(super) fn put_sealed_record(out: &mut Vec<u8>, record: &Record, cipher: &Cipher) {
+    put_place(out, record);
+    let place: [u8; PLACE_BYTES] = *out.last_chunk().expect("it was just written");
+    out.put_u8(SEALED);
+    cipher.seal_onto(out, &place, |out| put_change(out, &record.change));
+}
+
+/// Also reads the records of older files.
+pub(super) fn get_sealed_record(bytes: Bytes, cipher: &Cipher) -> Option<Record> {
+    match bytes.split_at_checked(PLACE_BYTES)? {
+        (place, [SEALED, sealed @ ..]) => {
+            get_record([place, &cipher.open(place, sealed).ok()?].concat().into())
+        }
+        _ => get_record(bytes),
+    }
+}
+
+fn put_place(out: &mut Vec<u8>, record: &Record) {
     out.put_u64_le(record.header.lsn.0);
     out.put_u64_le(record.header.previous.0);
     out.put_u64_le(record.header.epoch.0);
     out.put_u8(u8::from(record.header.consistency_point));
     out.put_u64_le(record.page.0);
-    match &record.change {
+}
+
+fn put_change(out: &mut Vec<u8>, change: &Change) {
+    match change {
         Change::Mark => out.put_u8(MARK),
         Change::Discard => out.put_u8(DISCARD),
         Change::Image(bytes) => {
@@ -207,7 +238,7 @@ pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
 
 /// Where a record stands and which page it changes.
 pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RecordHeader, PageId)> {
-    if bytes.remaining() < 33 {
+    if bytes.remaining() < PLACE_BYTES {
         return None;
     }
     let header = RecordHeader {

@@ -93,6 +93,22 @@ impl SegmentStore {
         Ok(())
     }
 
+    /// The segments that are the last to use the layer below theirs.
+    #[must_use]
+    pub fn foldable(&self) -> Vec<SegmentId> {
+        let (users, mut all) = (self.layers_in_use(), self.segments());
+        all.retain(|id| {
+            self.segment(id).is_ok_and(|segment| {
+                segment
+                    .layers()
+                    .below
+                    .first()
+                    .is_some_and(|layer| users.get(layer) == Some(&1))
+            })
+        });
+        all
+    }
+
     /// Takes up to `pages_max` pages from `from` on out of a layer that the segment shares with nobody any more into its own;
     /// where to go on, none when there is nothing to do or it is done. Blocks on disks.
     ///

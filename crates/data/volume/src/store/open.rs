@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, RwLock};
 
+use quorate_seal::SealMark;
+
 use super::codec::{BATCH_HEADER_BYTES, seal_batch};
 use super::entry::FoundSegment;
 use super::error::StoreError;
@@ -28,15 +30,22 @@ impl SegmentStore {
         folder: &Path,
         options: Options,
     ) -> Result<(SegmentStore, Vec<FoundSegment>), StoreError> {
-        std::fs::create_dir_all(folder)?;
+        let mark = SealMark::open(folder, &options.cipher)?;
         // The database's lock also keeps others from the log.
         let pages = PageStore::open(folder, &options)?;
         let files = LogFiles::open(&folder.join("log"))?;
-        let (tail, replayed, damaged) = read_log(&files)?;
+        let (mut tail, replayed, damaged) = read_log(&files)?;
+        let opened_at = tail.end;
+        if !mark.is_complete() {
+            // The newest file begins with a copy of the last batch, so it has to go as well.
+            (tail.file, tail.start) = (files.create(tail.end, tail.next_number, &[])?, tail.end);
+        }
         let joined = join(&pages, replayed, damaged)?;
         let running = RunningLog::start(files, tail, options)?;
         let store = SegmentStore {
             inner: Arc::new(Inner {
+                mark,
+                opened_at,
                 running,
                 pages,
                 registry: RwLock::new(joined.registry),

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_seal::Cipher;
+
 use super::faults::Faults;
 
 /// Bytes that wait for the log's writer at most; appends beyond fail with `Overloaded`.
@@ -10,6 +12,8 @@ pub const QUEUE_BYTES_MAX: usize = 256 << 20;
 /// Sizes of a store.
 #[derive(Debug, Clone)]
 pub struct Options {
+    /// Seals records and pages.
+    pub cipher: Cipher,
     /// A log file that has more bytes takes no further batch.
     pub log_file_bytes: u64,
     /// Bytes of log that stay although they could be removed: peers that were away for a while are served from them.
@@ -28,6 +32,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Options {
         Options {
+            cipher: Cipher::ephemeral(),
             log_file_bytes: 64 << 20,
             log_bytes_kept: 256 << 20,
             record_cache_bytes_max: 64 << 20,

@@ -357,9 +357,16 @@ impl Index {
     }
 
     /// The record was put into the log again.
-    pub(super) fn move_to(&mut self, record: Record, position: u64) {
+    pub(super) fn move_to(&mut self, record: Record, position: u64, len: u32) {
         if let Some(slot) = self.records.get_mut(&record.header.lsn) {
-            slot.position = position;
+            // A record of an older file grows by its seal.
+            let bytes = if record.header.lsn <= self.coalesced_to {
+                &mut self.kept_bytes
+            } else {
+                &mut self.waiting_bytes
+            };
+            *bytes = *bytes + u64::from(len) - u64::from(slot.len);
+            (slot.position, slot.len) = (position, len);
             slot.record = Some(record);
         }
     }

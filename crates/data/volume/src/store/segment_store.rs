@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
+use quorate_seal::SealMark;
+
 use crate::protocol::SegmentId;
 
 use super::entry::{FoundSegment, Position};
@@ -20,6 +22,9 @@ pub struct SegmentStore {
 }
 
 pub(super) struct Inner {
+    pub(super) mark: SealMark,
+    /// The end of the log at the start. All records behind it are sealed.
+    pub(super) opened_at: u64,
     pub(super) running: RunningLog,
     pub(super) pages: PageStore,
     /// Changed with the queue held, so that the log and the registry have one order.

@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError};
 
 use crate::protocol::{Lsn, Record};
 
-use super::codec::{Kind, put_create, put_damage, put_record};
+use super::codec::{Kind, put_create, put_damage, put_sealed_record};
 use super::entry::Position;
 use super::error::StoreError;
 use super::log::Queue;
@@ -167,10 +167,10 @@ impl SegmentStore {
         if index.slot(lsn).map(|slot| slot.position) != Some(slot.position) {
             return;
         }
-        let push = |out: &mut Vec<u8>| put_record(out, &record);
-        let (position, _) = queue.push(segment.number, Kind::Record, push);
+        let push = |out: &mut Vec<u8>| put_sealed_record(out, &record, &self.log().options.cipher);
+        let (position, len) = queue.push(segment.number, Kind::Record, push);
         let payload = record.change.payload_bytes();
-        index.move_to(record, position);
+        index.move_to(record, position, len);
         drop(index);
         let cache = &self.log().cache;
         cache.hold(Arc::downgrade(segment), lsn, position, payload);
@@ -213,6 +213,48 @@ impl SegmentStore {
         drop(queue);
         self.log().ring();
         self.synced_blocking(position)?;
+        self.remove_files_before(begin, position)
+    }
+
+    /// Whether records or pages of an older release may still lie unsealed.
+    #[must_use]
+    pub fn has_old_data(&self) -> bool {
+        !self.inner.mark.is_complete()
+    }
+
+    /// Writes those again, sealed, and removes their files. Blocks, while the store goes on serving.
+    ///
+    /// # Errors
+    /// When the disk lacks room, or damage keeps a file. It may be called again.
+    pub fn seal_old_data(&self) -> Result<(), StoreError> {
+        if !self.has_old_data() {
+            return Ok(());
+        }
+        loop {
+            self.inner
+                .pages
+                .check_room(self.log().options.log_bytes_kept)?;
+            if !self.log().progress.sound(self.inner.pages.seal_step())? {
+                break;
+            }
+            self.step()?;
+        }
+        self.inner.pages.erase_old_pages()?;
+        let _one = self
+            .inner
+            .truncating
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        self.inner.pages.check_room(2 * self.log_bytes())?;
+        self.persist()?;
+        // Coalesced records too: the archiver and peers may not have read them yet.
+        self.carry_all(self.inner.opened_at, &Persisted::new())?;
+        let position = self.log().queue().end();
+        self.remove_files_before(self.inner.opened_at, position)?;
+        Ok(self.inner.mark.complete()?)
+    }
+
+    fn remove_files_before(&self, begin: u64, position: Position) -> Result<(), StoreError> {
         loop {
             match self.log().files.starts()[..] {
                 [start, end, ..] if end <= begin => self.remove_file(start, end, position)?,

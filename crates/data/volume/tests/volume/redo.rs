@@ -60,6 +60,20 @@ async fn read(redo: &RedoSource, after: Lsn, to: Lsn) -> Vec<RedoEntry> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_last_write_keeps_its_time_when_it_is_read_later() {
+    let region = Region::start().await;
+    let volume = region.open(1).await.unwrap();
+    let (lsn, _volume) = blocking(move || (put(&volume, vec![at(1, 0, b"last")]), volume)).await;
+    let redo = region.redo(5);
+    let complete = complete(&redo, lsn).await;
+    let known = UnixMillis::now();
+    let later = UnixMillis(known.0 + 1_000);
+    let mut reading = redo.read(&complete, Lsn(0), later).await;
+    let last = reading.next_entries().await.unwrap().pop();
+    assert!(matches!(last, Some(RedoEntry::Moment(end)) if end.lsn == lsn && end.at <= known));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     let mut region = Region::start().await;
     region.grow_to(2).await;

@@ -18,6 +18,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use quorate_base::AccountId;
 use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::Call;
 use quorate_wire::sigv4::{Payload, Scope};
 
 use super::upload::{BodyError, Upload};
@@ -163,6 +164,22 @@ impl Forwarder {
             .map_err(|e| self.failed(&scope.service, &e))?
     }
 
+    /// Makes a `POST` to `/` for one of the gateway's own services.
+    ///
+    /// # Errors
+    /// When the endpoint does not answer.
+    pub async fn call(&self, service: &str, call: Call) -> Result<Response<Bytes>, FrontDoorError> {
+        let (mut parts, ()) = Request::new(()).into_parts();
+        (parts.method, parts.headers) = (http::Method::POST, call.headers);
+        let scope = Scope {
+            access_key: String::new(),
+            day: String::new(),
+            region: call.region.to_string(),
+            service: service.to_owned(),
+        };
+        self.ask(&scope, parts, call.body).await
+    }
+
     fn failed(&self, service: &str, error: &(dyn Error + 'static)) -> FrontDoorError {
         let cause = std::iter::successors(Some(error), |error| (*error).source())
             .last()
@@ -208,7 +225,7 @@ fn refuse_error_page(
 }
 
 /// Reading the host's authorities takes time, so it is done only where they are needed.
-fn tls(is_needed: bool) -> rustls::ClientConfig {
+pub(super) fn tls(is_needed: bool) -> rustls::ClientConfig {
     let mut roots = rustls::RootCertStore::empty();
     if is_needed {
         let found = rustls_native_certs::load_native_certs();

@@ -8,7 +8,9 @@ mod forwarder;
 mod subnets;
 mod upload;
 mod upstream;
+mod webhook;
 
 pub(crate) use forwarder::Outgoing;
 pub use forwarder::{DEFAULT, Forwarder};
 pub use upstream::{Upstream, UpstreamKey, parse_url};
+pub use webhook::Webhook;

@@ -20,22 +20,13 @@ pub(crate) fn whole(
 
 /// An error in the form of AWS's Query protocol, for requests of which no service is known.
 pub(crate) fn generic_error(request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-    error_in_namespace("", request_id, error)
-}
-
-/// An error in the form of AWS's Query protocol, `namespace` being an attribute with a leading space.
-pub(crate) fn error_in_namespace(
-    namespace: &str,
-    request_id: &str,
-    error: &FrontDoorError,
-) -> Response<Bytes> {
     let side = if error.status.is_server_error() {
         "Receiver"
     } else {
         "Sender"
     };
     let body = format!(
-        "<ErrorResponse{namespace}>\n  <Error>\n    <Type>{side}</Type>\n    <Code>{}</Code>\n    \
+        "<ErrorResponse>\n  <Error>\n    <Type>{side}</Type>\n    <Code>{}</Code>\n    \
          <Message>{}</Message>\n  </Error>\n  <RequestId>{request_id}</RequestId>\n\
          </ErrorResponse>\n",
         error.code,

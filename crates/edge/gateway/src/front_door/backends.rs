@@ -5,19 +5,18 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, watch};
 
+use quorate_iam::Gate;
 use quorate_wire::service::Service;
 
 use crate::forward::Forwarder;
 use crate::front_door::browser::BrowserPages;
-use crate::front_door::keys::AccessKeys;
 use crate::front_door::pages::MetricsPage;
-use crate::front_door::sts::Sts;
 use crate::front_door::test_mode::TestMode;
 
 /// Everything that answers requests.
 pub struct Backends {
     pub(crate) services: BTreeMap<&'static str, Arc<dyn Service>>,
-    pub(crate) keys: Arc<dyn AccessKeys>,
+    pub(crate) gate: Arc<Gate>,
     pub(crate) forwarder: Arc<Forwarder>,
     /// Answers `/metrics`.
     pub metrics: Option<Arc<dyn MetricsPage>>,
@@ -28,18 +27,18 @@ pub struct Backends {
 }
 
 impl Backends {
-    /// `sts` is built in; a service of that name among `services` replaces it.
+    /// Every call passes `gate` before it reaches a service or the forwarder.
     pub fn new(
         services: impl IntoIterator<Item = Arc<dyn Service>>,
-        keys: Arc<dyn AccessKeys>,
+        gate: Arc<Gate>,
         forwarder: Arc<Forwarder>,
     ) -> Backends {
-        let all = std::iter::once(Arc::new(Sts) as Arc<dyn Service>).chain(services);
         Backends {
-            services: all
+            services: services
+                .into_iter()
                 .map(|service| (service.signing_name(), service))
                 .collect(),
-            keys,
+            gate,
             forwarder,
             metrics: None,
             browser: None,

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 pub struct FrontDoorConfig {
     /// Where the API listens.
     pub listen: SocketAddr,
+    /// Whether plain HTTP from other hosts is refused.
+    pub tls_required: bool,
     /// Connections served at once. For one more an idle one is closed, see `places`.
     pub connections_max: usize,
     /// Bytes of a request's line and headers.
@@ -23,7 +25,7 @@ pub struct FrontDoorConfig {
     pub bodies_bytes_max: u32,
     /// Bytes of a body that need no room there: most calls have fewer, and go on while large ones fill it.
     pub body_bytes_free: u32,
-    /// Time for a new connection's first byte to come.
+    /// Time for a new connection's first byte to come, and again for its TLS handshake.
     pub first_byte_timeout_ms: u64,
     /// Time for a request's line and headers to come, also the time that a kept connection may idle.
     pub header_timeout_ms: u64,
@@ -39,6 +41,7 @@ impl Default for FrontDoorConfig {
     fn default() -> FrontDoorConfig {
         FrontDoorConfig {
             listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 4566)),
+            tls_required: false,
             connections_max: 4096,
             header_bytes_max: 64 * 1024,
             headers_max: 100,

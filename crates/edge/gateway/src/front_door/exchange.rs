@@ -121,6 +121,7 @@ impl Hall {
         let claimed = Scope::peek(target, &parts.headers);
         let request = ApiRequest {
             hall: self,
+            peer,
             backends,
             seat,
             parts: &parts,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! accept ─► read head ─► local page?        (/health, /metrics: unsigned; the console checks its own sessions)
-//!           (bounded)    read body (bounded) ─► check signature ─► Service, or another endpoint ─► answer
+//!           (bounded)    read body (bounded) ─► check signature ─► Gate ─► Service, or another endpoint ─► answer
 //! ```
 //!
 //! Invariants
@@ -14,26 +14,24 @@ mod answer;
 mod backends;
 mod body;
 mod browser;
-mod catalog_keys;
 mod config;
 mod exchange;
 mod finished;
-mod keys;
 mod pages;
 mod places;
 mod route;
 mod server;
-mod sts;
 mod test_mode;
+mod tls;
 
 #[cfg(test)]
 mod tests;
 
 pub use backends::{Backends, Switch};
 pub use browser::{BrowserPages, PageBody};
-pub use catalog_keys::{AccessKeyRecord, CatalogKeys};
 pub use config::FrontDoorConfig;
-pub use keys::{AccessKey, AccessKeys};
 pub use pages::MetricsPage;
+pub use quorate_iam::AccessKeyRecord;
 pub use server::FrontDoor;
 pub use test_mode::{RESET_PATH, TestMode};
+pub use tls::{CertificateError, DoorTls};

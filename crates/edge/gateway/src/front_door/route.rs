@@ -1,5 +1,6 @@
 //! One call of an API: its signature, and the service or the other endpoint that answers it.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -7,11 +8,13 @@ use http::Response;
 use http::request::Parts;
 use http_body_util::Either;
 use hyper::body::Incoming;
-use quorate_base::{AccountId, RegionName, UnixMillis};
+use quorate_base::{RegionName, UnixMillis};
+use quorate_iam::{AccessKey, Caller, IamError};
+use quorate_wire::access::SecureTransport;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::protocol::Protocol;
 use quorate_wire::service::{Call, Service, Side};
-use quorate_wire::sigv4::{Scope, Secret, SignedRequest};
+use quorate_wire::sigv4::{Scope, SignedRequest, session_token};
 use serde_json::Value;
 
 use crate::forward::Outgoing;
@@ -29,6 +32,7 @@ const FORWARDED_BYTES_MAX: u32 = 72 << 20;
 pub(crate) struct ApiRequest<'a> {
     pub(crate) hall: &'a Hall,
     pub(crate) backends: &'a Backends,
+    pub(crate) peer: SocketAddr,
     pub(crate) seat: &'a Seat,
     pub(crate) parts: &'a Parts,
     pub(crate) target: &'a str,
@@ -38,12 +42,10 @@ pub(crate) struct ApiRequest<'a> {
 }
 
 /// A client that is let in.
-struct Caller {
+struct Admitted {
     scope: Scope,
     region: RegionName,
-    account: AccountId,
-    /// None in the mode for tests.
-    secret: Option<Secret>,
+    caller: Caller,
 }
 
 impl ApiRequest<'_> {
@@ -109,78 +111,129 @@ impl ApiRequest<'_> {
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
-        let secret = caller.as_ref().and_then(|caller| caller.secret.as_ref());
+        let checked = caller
+            .as_ref()
+            .filter(|_| self.backends.test_mode.is_none());
+        let secret = checked.map(|admitted| &admitted.caller.key.secret);
         let payload = self
             .hall
             .verifier
             .payload(self.target, &self.parts.headers, secret)?;
-        self.forward(
-            caller.as_ref().map(|caller| &caller.scope),
-            Outgoing::Streamed(body, Box::new(payload)),
-        )
-        .await
+        let body = Outgoing::Streamed(body, Box::new(payload));
+        match &caller {
+            Some(admitted) => {
+                self.forward(admitted, &self.call_of(admitted, Bytes::new()), body)
+                    .await
+            }
+            None => Ok(self
+                .backends
+                .forwarder
+                .send(None, self.parts, body)
+                .await?
+                .map(Either::Right)),
+        }
+    }
+
+    fn call_of(&self, admitted: &Admitted, body: Bytes) -> Call {
+        Call {
+            region: admitted.region.clone(),
+            account: admitted.caller.key.account.clone(),
+            access_key: admitted.scope.access_key.clone(),
+            request_id: self.id.to_owned(),
+            method: self.parts.method.clone(),
+            target: self.target.to_owned(),
+            headers: self.parts.headers.clone(),
+            body,
+        }
     }
 
     async fn serve(&self, held: HeldBody) -> Result<Reply, FrontDoorError> {
-        let Caller {
-            scope,
-            region,
-            account,
-            ..
-        } = self.admit(&held.bytes)?;
+        let admitted = self.admit(&held.bytes)?;
+        let scope = &admitted.scope;
         if scope.is_object_storage() {
             // The request names two scopes, and nothing has checked its body.
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
-        let Some(service) = self.backends.services.get(scope.service.as_str()) else {
-            return self
-                .forward(Some(&scope), Outgoing::Whole(held.bytes.clone()))
-                .await;
-        };
-        let call = Call {
-            region,
-            account,
-            access_key: scope.access_key.clone(),
-            request_id: self.id.to_owned(),
-            method: self.parts.method.clone(),
-            target: self.target.to_owned(),
-            headers: self.parts.headers.clone(),
-            body: held.bytes.clone(),
-        };
-        let forwarder = &self.backends.forwarder;
-        match forwarder
-            .serves(&scope.service)
-            .then(|| service.side(&call))
-        {
-            None | Some(Side::Here) => self.call(service.clone(), call, held).await.map(reply),
-            Some(Side::There) => self.forward(Some(&scope), Outgoing::Whole(call.body)).await,
-            Some(Side::Both(list)) => {
-                let theirs =
-                    Box::pin(forwarder.ask(&scope, self.parts.clone(), call.body.clone())).await?;
-                Ok(reply(join_lists(
-                    list,
-                    self.call(service.clone(), call, held).await?,
-                    theirs,
-                )))
+        let (call, forwarder) = (
+            self.call_of(&admitted, held.bytes.clone()),
+            &self.backends.forwarder,
+        );
+        let service = self.backends.services.get(scope.service.as_str());
+        let side = service
+            .filter(|_| forwarder.serves(&scope.service))
+            .map(|service| service.side(&call));
+        match (service, side) {
+            (None, _) | (_, Some(Side::There)) => {
+                // Boxed, so that requests for items do not carry room for it.
+                Box::pin(self.forward(&admitted, &call, Outgoing::Whole(held.bytes.clone()))).await
+            }
+            (Some(service), None | Some(Side::Here)) => self
+                .call(admitted.caller, service.clone(), call, held)
+                .await
+                .map(reply),
+            (Some(service), Some(Side::Both(list))) => {
+                let body = call.body.clone();
+                let ours = self
+                    .call(admitted.caller, service.clone(), call, held)
+                    .await?;
+                if !ours.status().is_success() {
+                    return Ok(reply(ours));
+                }
+                let theirs = Box::pin(forwarder.ask(scope, self.parts.clone(), body)).await?;
+                Ok(reply(join_lists(list, ours, theirs)))
             }
         }
     }
 
     async fn forward(
         &self,
-        scope: Option<&Scope>,
+        admitted: &Admitted,
+        call: &Call,
         body: Outgoing,
     ) -> Result<Reply, FrontDoorError> {
-        // Boxed, so that requests for items do not carry room for it.
-        let answer = Box::pin(self.backends.forwarder.send(scope, self.parts, body)).await?;
-        Ok(answer.map(Either::Right))
+        let Backends {
+            gate, forwarder, ..
+        } = self.backends;
+        let event = gate.admit_forwarded(&admitted.caller, &admitted.scope.service, call)?;
+        // Recorded first, because the other side goes on if the client goes away.
+        if let Some(event) = event.filter(|_| forwarder.serves(&admitted.scope.service)) {
+            gate.trail.note(&event);
+        }
+        Ok(forwarder
+            .send(Some(&admitted.scope), self.parts, body)
+            .await?
+            .map(Either::Right))
     }
 
-    fn admit(&self, body: &[u8]) -> Result<Caller, FrontDoorError> {
-        if let Some(caller) = self.admit_to_tests() {
-            return Ok(caller);
+    fn key(&self, id: &str) -> Result<Arc<AccessKey>, IamError> {
+        let token = session_token(self.target, &self.parts.headers);
+        self.backends.gate.directory.find(id, token.as_deref())
+    }
+
+    fn caller(&self, key: Arc<AccessKey>) -> Caller {
+        Caller {
+            key,
+            source: Some(self.peer.ip()),
+            is_secure: self.parts.extensions.get::<SecureTransport>().is_some(),
         }
+    }
+
+    fn admit(&self, body: &[u8]) -> Result<Admitted, FrontDoorError> {
+        let admitted = self.admit_to_tests().unwrap_or_else(|| self.verify(body));
+        if let (Err(error), Some(scope)) = (&admitted, self.claimed) {
+            self.backends.gate.note_unauthenticated(
+                scope,
+                self.peer.ip(),
+                (self.parts, body),
+                self.id,
+                error,
+            );
+        }
+        admitted
+    }
+
+    fn verify(&self, body: &[u8]) -> Result<Admitted, FrontDoorError> {
         let request = SignedRequest {
             method: &self.parts.method,
             target: self.target,
@@ -192,23 +245,26 @@ impl ApiRequest<'_> {
             .hall
             .verifier
             .verify(&request, UnixMillis::now(), |id| {
-                found = self.backends.keys.find(id);
-                found.as_ref().map(|key| key.secret.clone())
-            })?;
-        let (scope, key) = (verified.scope, found.ok_or_else(answer::internal_failure)?);
-        Ok(Caller {
+                found
+                    .insert(self.key(id))
+                    .as_ref()
+                    .ok()
+                    .map(|key| key.secret.clone())
+            });
+        let key = found.transpose()?;
+        let (scope, key) = (verified?.scope, key.ok_or_else(answer::internal_failure)?);
+        Ok(Admitted {
             region: scope
                 .region
                 .parse()
                 .map_err(|_| answer::unknown_region(&scope.region))?,
             scope,
-            account: key.account,
-            secret: Some(key.secret),
+            caller: self.caller(key),
         })
     }
 
     /// None outside the mode for tests, and for a request that names no service.
-    fn admit_to_tests(&self) -> Option<Caller> {
+    fn admit_to_tests(&self) -> Option<Result<Admitted, FrontDoorError>> {
         let mode = self.backends.test_mode.as_ref()?;
         let mut scope = match self.claimed {
             Some(scope) => scope.clone(),
@@ -224,23 +280,32 @@ impl ApiRequest<'_> {
             // Other endpoints know all of AWS's regions, but none called `localhost`.
             scope.region = region.to_string();
         }
-        Some(Caller {
+        let key = match self.key(&scope.access_key) {
+            Ok(key) => key,
+            // A key that was switched off or has expired must not become an administrator's.
+            Err(error) if self.backends.gate.refuses_in_tests(&scope.access_key) => {
+                return Some(Err(error.into()));
+            }
+            Err(_) => AccessKey::unchecked(&scope.access_key, &mode.account),
+        };
+        Some(Ok(Admitted {
             scope,
             region,
-            account: mode.account.clone(),
-            secret: None,
-        })
+            caller: self.caller(key),
+        }))
     }
 
     /// Calls the service: a client that goes away does not stop a call halfway, and a panic costs one answer.
     async fn call(
         &self,
+        caller: Caller,
         service: Arc<dyn Service>,
         call: Call,
         held: HeldBody,
     ) -> Result<Response<Bytes>, FrontDoorError> {
+        let gate = self.backends.gate.clone();
         let answer = Finished::new(async move {
-            let response = service.call(call).await;
+            let response = gate.call(&caller, &*service, call).await;
             drop(held);
             response
         });

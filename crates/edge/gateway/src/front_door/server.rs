@@ -11,6 +11,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::Boxed;
+use quorate_wire::access::SecureTransport;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::sigv4::Verifier;
 use socket2::SockRef;
@@ -18,6 +19,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -26,6 +28,7 @@ use crate::front_door::backends::Switch;
 use crate::front_door::config::FrontDoorConfig;
 use crate::front_door::exchange::Hall;
 use crate::front_door::places::{Places, Seat};
+use crate::front_door::tls::{self, DoorTls};
 
 /// Pause after the kernel had no descriptor for a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -44,6 +47,7 @@ const REFUSED_BYTES_MAX: u64 = 1 << 20;
 pub struct FrontDoor {
     listener: TcpListener,
     hall: Hall,
+    tls: DoorTls,
 }
 
 impl FrontDoor {
@@ -62,7 +66,17 @@ impl FrontDoor {
             verifier: Verifier::default(),
             bodies,
         };
-        Ok(FrontDoor { listener, hall })
+        Ok(FrontDoor {
+            listener,
+            hall,
+            tls: DoorTls::default(),
+        })
+    }
+
+    /// Its certificate. TLS clients wait until one is installed.
+    #[must_use]
+    pub fn tls(&self) -> DoorTls {
+        self.tls.clone()
     }
 
     /// Where it listens, with the port that the kernel chose when the settings say 0.
@@ -79,7 +93,11 @@ impl FrontDoor {
     }
 
     async fn accept(self, shutdown: CancellationToken) {
-        let FrontDoor { listener, hall } = self;
+        let FrontDoor {
+            listener,
+            hall,
+            tls,
+        } = self;
         let hall = Arc::new(hall);
         let places = Places::new(hall.config.connections_max);
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
@@ -91,11 +109,16 @@ impl FrontDoor {
             };
             match accepted {
                 Ok((stream, peer)) => {
+                    let tls = tls.clone();
                     let Some(seat) = places.take(peer.ip()) else {
                         tracing::debug!(%peer, "a connection was refused: every connection slot has a request in progress");
                         if let Ok(held) = Arc::clone(&refusals).try_acquire_owned() {
                             connections.spawn(async move {
-                                refuse(stream, &answer::too_many_connections()).await;
+                                if let Some(stream) =
+                                    open(stream, peer, &tls, REFUSAL_TIMEOUT).await
+                                {
+                                    refuse(stream, &answer::too_many_connections()).await;
+                                }
                                 drop(held);
                             });
                         }
@@ -105,7 +128,7 @@ impl FrontDoor {
                     connections.spawn(async move {
                         let seat = Arc::new(seat);
                         tokio::select! {
-                            () = serve(hall, stream, peer, Arc::clone(&seat), shutdown) => {}
+                            () = serve(hall, &tls, stream, peer, Arc::clone(&seat), shutdown) => {}
                             () = seat.is_needed() => {
                                 tracing::debug!(%peer, "an idle connection makes room for another");
                             }
@@ -132,9 +155,37 @@ impl FrontDoor {
     }
 }
 
+/// A connection with plain HTTP on the left, or with TLS on the right.
+type Transport = Either<TcpStream, Box<tokio_rustls::server::TlsStream<TcpStream>>>;
+
+/// Waits for a client's first byte, and then for its handshake if it begins one. None if either does not come in time.
+async fn open(
+    stream: TcpStream,
+    peer: SocketAddr,
+    tls: &DoorTls,
+    within: Duration,
+) -> Option<Transport> {
+    let opened = async {
+        // Looking at it, as a socket may be called readable without a byte in it.
+        let mut byte = [0];
+        timeout(within, stream.peek(&mut byte)).await??;
+        if byte != [tls::HANDSHAKE] {
+            return io::Result::Ok(Either::Left(stream));
+        }
+        Ok(Either::Right(Box::new(
+            timeout(within, tls.accept(stream)).await??,
+        )))
+    };
+    opened
+        .await
+        .inspect_err(|error| tracing::debug!(%peer, %error, "a connection did not begin"))
+        .ok()
+}
+
 /// Serves the requests of one connection.
 async fn serve(
     hall: Arc<Hall>,
+    tls: &DoorTls,
     stream: TcpStream,
     peer: SocketAddr,
     seat: Arc<Seat>,
@@ -147,19 +198,20 @@ async fn serve(
     if let Err(error) = tuned {
         tracing::debug!(%peer, %error, "a socket option was refused");
     }
-    // Looking at it, as a socket may be called readable without a byte in it.
-    let mut byte = [0];
-    let first_byte = timeout(hall.config.first_byte_timeout(), stream.peek(&mut byte));
-    let comes = tokio::select! {
-        comes = first_byte => comes.is_ok(),
-        () = shutdown.cancelled() => false,
-    };
-    if !comes {
+    let opening = open(stream, peer, tls, hall.config.first_byte_timeout());
+    let Some(stream) = shutdown.run_until_cancelled(opening).await.flatten() else {
         return;
+    };
+    if hall.config.tls_required && matches!(&stream, Either::Left(plain) if !tls::is_local(plain)) {
+        return refuse(stream, &tls::required()).await;
     }
     let began = Arc::new(AtomicBool::new(false));
     let (answering, beginning) = (Arc::clone(&hall), Arc::clone(&began));
-    let service = service_fn(move |request| {
+    let is_secure = matches!(stream, Either::Right(_));
+    let service = service_fn(move |mut request: http::Request<_>| {
+        if is_secure {
+            request.extensions_mut().insert(SecureTransport);
+        }
         let (hall, seat) = (Arc::clone(&answering), Arc::clone(&seat));
         beginning.store(true, Ordering::Relaxed);
         // Boxed so that the connection can be moved, which taking its socket back needs.
@@ -197,7 +249,7 @@ async fn serve(
 
 /// Tells a client why its connection is closed, and waits until it has read that: what it sent is taken in, as else the kernel
 /// would throw the answer away.
-async fn refuse(mut stream: TcpStream, why: &FrontDoorError) {
+async fn refuse(mut stream: Transport, why: &FrontDoorError) {
     let body = answer::generic_error("-", why).into_body();
     let head = format!(
         "HTTP/1.1 {}\r\ncontent-type: text/xml\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",

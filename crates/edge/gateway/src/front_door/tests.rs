@@ -8,6 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use quorate_base::{AccountId, UnixMillis};
+use quorate_control::{Catalog, Txn};
+use quorate_iam::{AccessKeyRecord, Enforcement, Gate};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Answer, Call, Service};
 use quorate_wire::sigv4::{RequestTime, Scope, Secret, SignedRequest, sign};
@@ -17,21 +19,28 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::{AccessKey, AccessKeys, Backends, FrontDoor, FrontDoorConfig, MetricsPage, Switch};
+use super::{Backends, FrontDoor, FrontDoorConfig, MetricsPage, Switch};
 use crate::forward::Forwarder;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 const DEADLINE: Duration = Duration::from_secs(20);
 
-struct Keys;
-
-impl AccessKeys for Keys {
-    fn find(&self, id: &str) -> Option<AccessKey> {
-        (id == "AKIDEXAMPLE").then(|| AccessKey {
-            secret: Secret::new(SECRET),
-            account: AccountId::default(),
-        })
-    }
+async fn gate() -> Arc<Gate> {
+    let key = AccessKeyRecord {
+        secret: SECRET.into(),
+        account: AccountId::default(),
+        created_at: UnixMillis::now(),
+    };
+    let catalog = Catalog::in_memory();
+    catalog
+        .commit(Txn::new().insert("AKIDEXAMPLE", &key))
+        .await
+        .unwrap();
+    Gate::start(
+        vec![("us-east-1".parse().unwrap(), catalog)],
+        Enforcement::Enforce,
+        false,
+    )
 }
 
 #[derive(Default)]
@@ -97,7 +106,7 @@ async fn door(change: impl FnOnce(&mut FrontDoorConfig)) -> Door {
     let echo = Arc::new(Echo::default());
     let services = [Arc::clone(&echo) as Arc<dyn Service>];
     let forwarder = Forwarder::new(Default::default(), &AccountId::default());
-    let mut backends = Backends::new(services, Arc::new(Keys), Arc::new(forwarder));
+    let mut backends = Backends::new(services, gate().await, Arc::new(forwarder));
     backends.metrics = Some(Arc::new(Page));
     let switch = Arc::new(Switch::default());
     switch.connect(backends);
@@ -253,23 +262,6 @@ async fn a_service_that_is_not_here_is_a_clear_error() {
     let (status, text) = door.ask(&signed("s3", "/", "")).await;
     assert_eq!(status, StatusCode::BAD_REQUEST);
     assert!(text.contains("does not offer the service s3"), "{text}");
-}
-
-#[tokio::test]
-async fn caller_identity_names_the_account() {
-    let door = door(|_| {}).await;
-    let ask = |body| signed("sts", "/", body);
-    let (status, text) = door
-        .ask(&ask("Action=GetCallerIdentity&Version=2011-06-15"))
-        .await;
-    assert_eq!(status, StatusCode::OK);
-    assert!(
-        text.contains("<Arn>arn:aws:iam::123456789012:root</Arn>"),
-        "{text}"
-    );
-    let (status, text) = door.ask(&ask("Action=AssumeRole")).await;
-    assert_eq!(status, StatusCode::BAD_REQUEST);
-    assert!(text.contains("<Code>InvalidAction</Code>"), "{text}");
 }
 
 #[tokio::test]

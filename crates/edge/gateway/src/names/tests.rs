@@ -57,6 +57,7 @@ impl World {
             epoch: Epoch::FIRST,
             protocol: EndpointProtocol::Opaque,
             cluster: None,
+            draining: Vec::new(),
             direct: false,
         };
         let txn = Txn::new().put(id, &endpoint);

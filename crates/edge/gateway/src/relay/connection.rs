@@ -22,6 +22,7 @@ use crate::relay::stats::add;
 
 /// Questions to a silent peer that may go unanswered.
 const KEEPALIVE_RETRIES: u32 = 3;
+const KNOCK_EVERY: Duration = Duration::from_secs(1);
 
 /// Carries one client. Runs on a lane; `me` ends it.
 pub(crate) async fn carry(line: Arc<Line>, client: StdStream, peer: SocketAddr, me: AbortHandle) {
@@ -182,7 +183,14 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
                             tokio::time::sleep(Duration::from_millis(config.connect_pause_ms))
                                 .await;
                         }
-                        None => std::future::pending().await,
+                        None => {
+                            // It fails only while nobody listens for knocks.
+                            let _ = line
+                                .shared
+                                .knocks
+                                .send((line.region.clone(), line.id.clone()));
+                            tokio::time::sleep(KNOCK_EVERY).await;
+                        }
                     }
                 };
                 tokio::select! {

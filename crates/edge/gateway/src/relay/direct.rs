@@ -64,9 +64,8 @@ impl Leader<'_> {
         loop {
             let held = targets.borrow_and_update().clone();
             self.release();
-            let goes = |(epoch, target): &(Epoch, SocketAddr)| {
-                *epoch != held.epoch || !held.addresses.contains(target)
-            };
+            let goes =
+                |(epoch, target): &(Epoch, SocketAddr)| *epoch != held.epoch || !held.keeps(target);
             if self.led.iter().any(goes) {
                 self.cut(line).await;
             }

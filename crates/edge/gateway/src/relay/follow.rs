@@ -14,7 +14,7 @@ use quorate_control::{
 };
 use quorate_steering::Steering;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::relay::cancel::CancelHandler;
@@ -24,6 +24,9 @@ use crate::relay::listen::listen;
 use crate::relay::ports::Reservations;
 use crate::relay::slot::{Slot, Targets};
 use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
+
+/// A knock that is lost is repeated.
+const KNOCKS_MAX: usize = 1_024;
 
 /// What all endpoints share.
 pub(crate) struct Shared {
@@ -39,6 +42,8 @@ pub(crate) struct Shared {
     lines: Mutex<BTreeMap<(RegionName, String), Arc<Line>>>,
     /// Raised with each endpoint that comes, goes or moves.
     changes: watch::Sender<u64>,
+    /// The endpoints at which a connection finds no target.
+    pub(crate) knocks: broadcast::Sender<(RegionName, String)>,
     /// Whether clients are told names of endpoints.
     tells_names: AtomicBool,
     stop: CancellationToken,
@@ -95,6 +100,7 @@ impl Relay {
             reservations: Reservations::default(),
             lines: Mutex::default(),
             changes: watch::Sender::default(),
+            knocks: broadcast::Sender::new(KNOCKS_MAX),
             tells_names: AtomicBool::new(false),
             stop: shutdown,
         };
@@ -153,6 +159,12 @@ impl Relay {
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.shared.changes.subscribe()
+    }
+
+    /// Names an endpoint whenever a connection finds no target there, and again each second that it waits.
+    #[must_use]
+    pub fn knocks(&self) -> broadcast::Receiver<(RegionName, String)> {
+        self.shared.knocks.subscribe()
     }
 
     /// Has clients be told names rather than addresses, or not; returns how it was.
@@ -246,6 +258,7 @@ impl Shared {
                 addresses: record.targets.clone(),
                 epoch: record.epoch,
                 direct: record.direct,
+                draining: record.draining.clone(),
             };
             let key = (region.clone(), id);
             if let Some(line) = lines.get(&key) {

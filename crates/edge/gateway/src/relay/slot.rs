@@ -25,6 +25,14 @@ pub(crate) struct Targets {
     pub(crate) epoch: Epoch,
     /// Whether connections may reach a target without the relay.
     pub(crate) direct: bool,
+    pub(crate) draining: Vec<SocketAddr>,
+}
+
+impl Targets {
+    /// Whether connections to this server stay.
+    pub(crate) fn keeps(&self, address: &SocketAddr) -> bool {
+        self.addresses.contains(address) || self.draining.contains(address)
+    }
 }
 
 /// The state that an endpoint's connections share.
@@ -97,7 +105,7 @@ impl Slot {
                 return false;
             }
             let same_epoch = held.epoch == targets.epoch;
-            cut = members.cut(|member| !same_epoch || !targets.addresses.contains(&member.address));
+            cut = members.cut(|member| !same_epoch || !targets.keeps(&member.address));
             *held = targets;
             true
         });

@@ -1,5 +1,9 @@
 //! Real sockets on loopback; a catalog in memory says where connections go.
 
+mod ports;
+
+mod bounds;
+
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,6 +113,7 @@ impl World {
             epoch: Epoch(epoch),
             protocol,
             cluster: None,
+            draining: Vec::new(),
             direct: false,
         };
         let txn = Txn::new().put(ID, &endpoint);
@@ -122,6 +127,7 @@ impl World {
             epoch: Epoch(1),
             protocol: EndpointProtocol::Opaque,
             cluster: None,
+            draining: Vec::new(),
             direct: false,
         };
         self.catalog
@@ -382,94 +388,6 @@ async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
 }
 
 #[tokio::test]
-async fn a_busy_port_is_answered_with_one_of_the_range() {
-    let world = world(|_| {}, None);
-    let wanted = world.port_beyond;
-    let busy = TcpListener::bind(("127.0.0.1", wanted)).await.unwrap();
-    let first = world.reserve(wanted).unwrap();
-    assert_ne!(first, wanted);
-    let second = world.reserve(first).unwrap();
-    assert_ne!(second, first);
-    drop(busy);
-    assert_eq!(world.reserve(wanted), Some(wanted));
-    // Eight are left of the range.
-    for _ in 0..8 {
-        assert!(world.reserve(0).is_some());
-    }
-    assert_eq!(world.reserve(0), None);
-}
-
-#[tokio::test]
-async fn a_port_that_is_taken_is_free_at_another_address() {
-    let own: [IpAddr; 2] = ["127.77.0.1", "127.77.0.2"].map(|host| host.parse().unwrap());
-    let world = world(|c| c.own_addresses = own.to_vec(), None);
-    let busy = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = busy.local_addr().unwrap().port();
-    let given = [(); 2].map(|()| world.relay.reserve(port.into()).unwrap());
-    assert_eq!(given.map(|at| at.host), own.map(Some));
-    assert_eq!(given.map(|at| at.port), [port; 2]);
-    // Who moves to another port stays at his address.
-    let other = given[1].with_port(port - 1);
-    assert_eq!(world.relay.reserve(other), Some(other));
-    // And of the range once every address has the port.
-    assert_ne!(world.reserve(port), Some(port));
-    let database = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let endpoint = Endpoint {
-        at: given[0],
-        targets: vec![database.local_addr().unwrap()],
-        epoch: Epoch(1),
-        protocol: EndpointProtocol::Opaque,
-        cluster: None,
-        direct: false,
-    };
-    let txn = Txn::new().put(ID, &endpoint);
-    world.catalog.commit(txn).await.unwrap();
-    let mut client = TcpStream::connect((own[0], port)).await.unwrap();
-    client.write_all(b"x").await.unwrap();
-    expect(&mut accepted(&database).await, b"x").await;
-}
-
-#[tokio::test]
-async fn a_reservation_that_nobody_claims_ends() {
-    let world = world(|c| c.reservation_ms = 100, None);
-    let unclaimed = world.reserve(0).unwrap();
-    assert!(std::net::TcpListener::bind(("127.0.0.1", unclaimed)).is_err());
-    let free = || std::net::TcpListener::bind(("127.0.0.1", unclaimed)).is_ok();
-    until("the port is free", free).await;
-}
-
-#[tokio::test]
-async fn a_port_taken_at_start_is_bound_once_it_is_free() {
-    let world = world(|_| {}, None);
-    let thief = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = thief.local_addr().unwrap().port();
-    let database = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    world
-        .set(port, Some(database.local_addr().unwrap()), 1)
-        .await;
-    until("seen", || !world.relay.endpoints().is_empty()).await;
-    assert!(!world.relay.endpoints()[0].listening);
-    // It belongs to the endpoint, bound or not.
-    assert_ne!(world.reserve(port), Some(port));
-    drop(thief);
-    let listens = || world.relay.endpoints().iter().any(|e| e.listening);
-    until("listens", listens).await;
-    let mut client = client(port).await;
-    client.write_all(b"x").await.unwrap();
-    expect(&mut accepted(&database).await, b"x").await;
-}
-
-#[tokio::test]
-async fn connections_beyond_the_bound_are_closed() {
-    let world = world(|c| c.connections_max = 1, None);
-    let (port, database) = world.endpoint(EndpointProtocol::Opaque).await;
-    let _first = client(port).await;
-    let _server = accepted(&database).await;
-    assert!(ended(&mut client(port).await).await);
-    assert_eq!(world.relay.stats().refused, 1);
-}
-
-#[tokio::test]
 async fn connections_are_spread_and_only_those_to_a_target_that_went_are_cut() {
     let world = world(|_| {}, None);
     let one = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -515,6 +433,7 @@ async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
                 version,
                 nodes: vec![at],
             }),
+            draining: Vec::new(),
             direct: false,
         };
         world
@@ -549,40 +468,4 @@ async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
         };
         timeout(DEADLINE, told).await.unwrap();
     }
-}
-
-#[tokio::test]
-async fn one_endpoint_leaves_connections_to_the_others() {
-    let world = world(|c| c.all_connections_max = 9, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Opaque).await;
-    let mut held = Vec::new();
-    for _ in 0..12 {
-        held.push(client(port).await);
-    }
-    let all_told = |stats: RelayStatsRead| stats.opened + stats.refused == 12;
-    world.until("each is taken or refused", all_told).await;
-    let stats = world.relay.stats();
-    assert_eq!((stats.opened, stats.refused), (5, 7));
-}
-
-#[tokio::test]
-async fn a_client_of_postgresql_that_says_nothing_is_let_go() {
-    let world = world(|c| c.first_byte_ms = 50, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Postgres).await;
-    assert!(ended(&mut client(port).await).await);
-    assert_eq!(world.relay.stats().wait_timeouts, 1);
-}
-
-#[tokio::test]
-async fn a_client_too_many_is_told_in_its_databases_words() {
-    let world = world(|c| c.connections_max = 1, None);
-    let (port, _database) = world.endpoint(EndpointProtocol::Postgres).await;
-    let _held = client(port).await;
-    let mut refused = client(port).await;
-    let mut said = Vec::new();
-    let read = refused.read_to_end(&mut said);
-    timeout(DEADLINE, read).await.unwrap().unwrap();
-    let length = u32::from_be_bytes(*said[1..].first_chunk().unwrap());
-    assert_eq!((said[0], length as usize), (b'E', said.len() - 1));
-    assert!(said.windows(5).any(|part| part == b"53300"));
 }

@@ -7,7 +7,7 @@ use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 
-use super::{Finding, archive, clocks, disk, engines, kernel, ports, rights};
+use super::{Finding, archive, clocks, confinement, disk, engines, kernel, ports, rights};
 use crate::status::{RegionStatus, region_status};
 
 /// Checks this host, and the regions that it belongs to.
@@ -19,6 +19,8 @@ pub async fn examine(layout: &Layout, config: &Config) -> Vec<Finding> {
         engines::aurora(),
         rights::data_folder(layout),
         rights::account(layout, config),
+        confinement::confinement(layout),
+        confinement::sealing(layout, config),
         rights::open_files(),
         disk::disk(layout),
     ]);
@@ -28,8 +30,10 @@ pub async fn examine(layout: &Layout, config: &Config) -> Vec<Finding> {
     let has_node_alone = !regions.is_empty() && regions.iter().all(is_node_alone);
     if !has_node_alone {
         findings.extend(ports::ports(config, running.as_ref()).await);
+        findings.extend(super::tls::tls(config, running.as_ref()));
     }
     findings.extend(archive::place(layout, config, has_node_alone));
+    findings.extend(super::root_key::root_key(layout));
     let program = std::env::current_exe().unwrap_or_default();
     findings.push(clocks::own_clock(&[&program, layout.root()]));
     if running.is_some() || has_node_alone {
@@ -56,13 +60,13 @@ async fn of_region(layout: &Layout, name: &RegionName) -> anyhow::Result<Vec<Fin
         archive::key(layout, &region).await?,
     ];
     for node in &status.nodes {
-        let found = node
-            .warnings
-            .values()
-            .map(|warning| format!("{}: {warning}", node.node));
-        findings.extend(
-            found.map(|found| Finding::warning("node", found, "docs/disasters.md has the steps.")),
-        );
+        findings.extend(node.warnings.iter().map(|(subject, warning)| {
+            let remedy = match subject.starts_with(quorate_folders::UNSEALED) {
+                true => "docs/encryption.md has the steps.",
+                false => "docs/disasters.md has the steps.",
+            };
+            Finding::warning("node", format!("{}: {warning}", node.node), remedy)
+        }));
     }
     Ok(findings)
 }

@@ -4,6 +4,7 @@
 
 mod archive;
 mod clocks;
+mod confinement;
 mod disk;
 mod engines;
 mod examination;
@@ -11,6 +12,8 @@ mod finding;
 mod kernel;
 mod ports;
 mod rights;
+mod root_key;
+mod tls;
 
 pub use clocks::tell_time;
 pub use engines::{aurora, engines};

@@ -2,13 +2,16 @@
 
 use quorate_control::{CatalogError, Stored, View};
 use quorate_elasticache::model::{Cache, CacheKind};
+use quorate_rds::model::KeyLock;
 use quorate_rds::model::{Instance, cluster_named};
 use quorate_volume::protocol::WRITE_QUORUM;
 
-use crate::status::{ClusterStatus, ClusterVolume, Health, RegionStatus, ResourceStatus};
+use crate::status::{ClusterStatus, ClusterVolume, Health, PAUSED, RegionStatus, ResourceStatus};
 
 /// Resources in these states are not meant to run.
-const AT_REST: [&str; 7] = [
+const AT_REST: [&str; 9] = [
+    KeyLock::RECOVERABLE,
+    KeyLock::FINAL,
     "creating",
     "create-failed",
     "restore-failed",
@@ -46,7 +49,7 @@ impl Resource {
     }
 
     pub(super) fn is_at_rest(&self) -> bool {
-        is_at_rest(&self.status)
+        is_at_rest(&self.status) || self.writers().any(|writer| writer.state == PAUSED)
     }
 
     /// One member, or one for each shard of a cache.
@@ -88,7 +91,7 @@ pub(super) fn is_at_rest(status: &str) -> bool {
 pub(super) fn is_in_sync(member: &ResourceStatus) -> Option<bool> {
     let takes_over = matches!(member.role, "standby" | "reader")
         || (member.role, member.kind) == ("replica", "cache-node");
-    takes_over.then(|| member.in_sync && runs(member))
+    (takes_over && member.state != PAUSED).then(|| member.in_sync && runs(member))
 }
 
 fn runs(member: &ResourceStatus) -> bool {
@@ -100,7 +103,7 @@ fn runs(member: &ResourceStatus) -> bool {
 }
 
 fn is_ready(member: &ResourceStatus) -> bool {
-    is_in_sync(member).unwrap_or_else(|| runs(member))
+    member.state == PAUSED || is_in_sync(member).unwrap_or_else(|| runs(member))
 }
 
 fn rows(region: &RegionStatus, is_own: impl Fn(&ResourceStatus) -> bool) -> Vec<ResourceStatus> {

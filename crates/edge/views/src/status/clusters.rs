@@ -7,8 +7,12 @@ use serde::Serialize;
 use quorate_base::{Epoch, NodeId};
 use quorate_control::{Session, Stored};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember};
+use quorate_rds::model::KeyLock;
 
 use super::region::{ResourceStatus, word};
+
+/// The state of a serverless member whose engine waits for a connection.
+pub(crate) const PAUSED: &str = "paused";
 
 /// A DB cluster.
 #[derive(Debug, Clone, Serialize)]
@@ -44,7 +48,7 @@ pub(super) fn cluster(stored: &Stored<Cluster>) -> ClusterStatus {
     let cluster = &stored.record;
     ClusterStatus {
         id: stored.id.clone(),
-        status: cluster.status.to_string(),
+        status: cluster.status_told().to_owned(),
         engine_version: cluster.settings.engine_version.clone(),
         epoch: cluster.epoch,
         serving: cluster.is_serving(),
@@ -99,11 +103,15 @@ fn row(
         resource: stored.id.clone(),
         shard: None,
         kind: "db-cluster-member",
-        status: member.status.to_string(),
+        status: KeyLock::status(cluster.key_lock, member.status.as_str()).to_owned(),
         role: if writes { "writer" } else { "reader" },
         zone: member.node.as_ref().map(NodeId::zone),
         node: member.node.clone(),
-        state: word(&member.state),
+        state: if member.is_paused() {
+            String::from(PAUSED)
+        } else {
+            word(&member.state)
+        },
         engine: engine.map(|engine| word(&engine)),
         epoch: cluster.epoch,
         // All members share one volume: whoever runs over it at this epoch has every acknowledged commit within reach.

@@ -2,13 +2,16 @@
 
 use quorate_base::NodeId;
 use quorate_dynamodb::survey::TableSurvey;
+use quorate_rds::model::KeyLock;
 
 use super::{ClusterVolume, Health, RegionStatus, ResourceStatus};
 
 /// A replica that is further behind still replays what it missed. Under load each is a few entries behind.
 const LAG_ENTRIES_MAX: u64 = 1_000;
 /// Resources in these states are not meant to run.
-const AT_REST: [&str; 6] = [
+const AT_REST: [&str; 8] = [
+    KeyLock::RECOVERABLE,
+    KeyLock::FINAL,
     "stopped",
     "deleting",
     "failed",
@@ -50,6 +53,15 @@ impl RegionStatus {
     }
 }
 
+impl ResourceStatus {
+    /// Whether a failover may choose it, so that it has to be in sync. A read replica of RDS follows at its own pace.
+    #[must_use]
+    pub fn takes_over(&self) -> bool {
+        matches!(self.role, "standby" | "reader")
+            || (self.role, self.kind) == ("replica", "cache-node")
+    }
+}
+
 fn of_member(member: &ResourceStatus) -> Option<String> {
     if AT_REST.contains(&member.status.as_str()) {
         return None;
@@ -58,12 +70,9 @@ fn of_member(member: &ResourceStatus) -> Option<String> {
         member.engine.as_deref(),
         Some("leading" | "following" | "writing" | "reading")
     );
-    // A read replica of RDS follows at its own pace, and nothing fails over to it.
-    let takes_over = matches!(member.role, "standby" | "reader")
-        || (member.role, member.kind) == ("replica", "cache-node");
     let lack = if !serves || member.status == "creating" {
         "does not run yet"
-    } else if takes_over && !member.in_sync {
+    } else if member.takes_over() && !member.in_sync {
         "is not in sync"
     } else {
         return None;

@@ -9,5 +9,6 @@ mod region;
 mod volumes;
 
 pub use clusters::ClusterStatus;
+pub(crate) use clusters::PAUSED;
 pub use region::{NodeStatus, RegionStatus, ResourceStatus, SentinelStatus, region_status};
 pub use volumes::{ClusterVolume, GroupStatus, Health, LogStatus, SegmentStatus, region_volumes};

@@ -13,7 +13,7 @@ pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
     let name = |node| form.instance_on(node).map(|its| its.id.clone());
     Some(ClusterStatus {
         id: id.to_owned(),
-        status: instance.status.to_string(),
+        status: instance.status_told().to_owned(),
         engine_version: instance.settings.engine_version.clone(),
         epoch: topology.epoch,
         serving: topology.is_serving(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use quorate_control::{EndpointAddress, Stored};
-use quorate_elasticache::api::members::table_of;
+use quorate_elasticache::api::members::{SERVERLESS, table_of};
 use quorate_elasticache::model::{Cache, CacheKind};
 use quorate_rds::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS};
 use quorate_rds::clusters::model::Cluster;
@@ -15,7 +15,7 @@ use quorate_rds::model::{Instance, name_told};
 #[derive(Debug, Clone, Serialize)]
 pub struct Outline {
     id: String,
-    /// `instance`, `multi-az-cluster`, `aurora`, `replication-group`, `cache-cluster` or `memcached`.
+    /// `instance`, `multi-az-cluster`, `aurora`, `replication-group`, `cache-cluster`, `serverless-cache` or `memcached`.
     kind: &'static str,
     engine: String,
     version: String,
@@ -54,7 +54,7 @@ pub(super) fn of_instance(stored: &Stored<Instance>) -> Outline {
         kind,
         engine: instance.settings.engine.clone(),
         version: instance.settings.engine_version.clone(),
-        status: instance.status.to_string(),
+        status: instance.status_told().to_owned(),
         source: instance
             .source
             .as_deref()
@@ -87,7 +87,7 @@ pub(super) fn of_cluster(stored: &Stored<Cluster>) -> Outline {
         kind: "aurora",
         engine: cluster.settings.engine.clone(),
         version: cluster.settings.engine_version.clone(),
-        status: cluster.status.to_string(),
+        status: cluster.status_told().to_owned(),
         source: None,
         is_serving: cluster.is_serving(),
         endpoint: cluster.endpoints.writer,
@@ -108,7 +108,14 @@ pub(super) fn of_cache(stored: &Stored<Cache>) -> Outline {
         .shards
         .values()
         .flat_map(|shard| shard.members.values());
+    let is_serverless = cache.settings.is_serverless();
+    let table = if is_serverless {
+        SERVERLESS
+    } else {
+        table_of(cache.kind)
+    };
     let (kind, status) = match cache.kind {
+        _ if is_serverless => ("serverless-cache", cache.status.of_serverless()),
         CacheKind::ReplicationGroup => ("replication-group", cache.status.of_group()),
         CacheKind::LoneNode => ("cache-cluster", cache.status.of_cluster()),
         CacheKind::Memcached => ("memcached", cache.status.of_cluster()),
@@ -123,7 +130,7 @@ pub(super) fn of_cache(stored: &Stored<Cache>) -> Outline {
         is_serving: true,
         endpoint: cache.endpoint,
         without_effect: names(
-            table_of(cache.kind).without_effect(&cache.settings),
+            table.without_effect(&cache.settings),
             members.flat_map(|member| member.parameters.without_effect.keys()),
         ),
     }

@@ -228,7 +228,7 @@ fn members<'a>(
             resource: name_told(&stored.id).to_owned(),
             shard: None,
             kind: "db-instance",
-            status: instance.status.to_string(),
+            status: instance.status_told().to_owned(),
             role,
             node: Some(node.clone()),
             zone: Some(node.zone()),

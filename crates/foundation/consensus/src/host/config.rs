@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_seal::Cipher;
+
 use crate::host::faults::Faults;
 use crate::types::{Voter, VoterId};
 
@@ -83,6 +85,8 @@ pub(crate) const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(60);
 /// Timing and bounds of a host.
 #[derive(Debug, Clone)]
 pub struct HostConfig {
+    /// Seals the log, and snapshots on their way in.
+    pub cipher: Cipher,
     /// Time between two pulses to each peer.
     pub pulse_ms: u64,
     /// Shortest silence of a leader's host after which a voter asks for votes.
@@ -105,6 +109,7 @@ pub struct HostConfig {
 impl Default for HostConfig {
     fn default() -> HostConfig {
         HostConfig {
+            cipher: Cipher::ephemeral(),
             pulse_ms: 150,
             silence_ms_min: 900,
             silence_ms_max: 1_200,

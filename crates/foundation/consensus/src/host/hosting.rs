@@ -128,8 +128,10 @@ impl Host {
         disk: Arc<dyn LogDisk>,
     ) -> Result<Arc<Host>, GroupError> {
         let poison = Arc::new(Poison::default());
-        let incoming = Incoming::open(&snapshot_folder(folder)).map_err(unavailable)?;
-        let kept = KeptSnapshots::open(&kept_folder(folder)).map_err(unavailable)?;
+        let incoming =
+            Incoming::open(&snapshot_folder(folder), &config.cipher).map_err(unavailable)?;
+        let kept =
+            KeptSnapshots::open(&kept_folder(folder), &config.cipher).map_err(unavailable)?;
         let log = SharedLog::simulated(disk, poison.clone(), config.faults.clone());
         let way = Way::Simulated(network);
         Ok(Host::begin(own, folder, config, way, poison, (log, incoming, kept)).await)
@@ -452,11 +454,13 @@ async fn open_folder(
     config: &HostConfig,
 ) -> Result<(SharedLog, Incoming, KeptSnapshots), GroupError> {
     let (folder, poison, faults) = (folder.to_owned(), poison.clone(), config.faults.clone());
+    let cipher = config.cipher.clone();
     let open = move || {
         std::fs::create_dir_all(&folder).map_err(unavailable)?;
-        let log = SharedLog::open(&folder.join("log"), poison, faults).map_err(unavailable)?;
-        let incoming = Incoming::open(&snapshot_folder(&folder)).map_err(unavailable)?;
-        let kept = KeptSnapshots::open(&kept_folder(&folder)).map_err(unavailable)?;
+        let log =
+            SharedLog::open(&folder.join("log"), &cipher, poison, faults).map_err(unavailable)?;
+        let incoming = Incoming::open(&snapshot_folder(&folder), &cipher).map_err(unavailable)?;
+        let kept = KeptSnapshots::open(&kept_folder(&folder), &cipher).map_err(unavailable)?;
         Ok((log, incoming, kept))
     };
     blocking::run(open).await.map_err(unavailable)?

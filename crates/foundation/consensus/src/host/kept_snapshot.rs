@@ -13,9 +13,11 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use quorate_seal::Cipher;
+
 use crate::host::applied::Mark;
 use crate::host::machine::DurableMachine;
-use crate::host::snapshot_file::SnapshotFile;
+use crate::host::snapshot_file::{SnapshotFile, read_snapshot};
 use crate::host::types::GroupId;
 
 const BYTES: &str = "snapshot";
@@ -26,14 +28,16 @@ const UNFINISHED: &str = "unfinished";
 #[derive(Debug, Clone)]
 pub(crate) struct KeptSnapshots {
     folder: PathBuf,
+    cipher: Cipher,
 }
 
 impl KeptSnapshots {
     /// Opens `folder`, or makes it.
-    pub(crate) fn open(folder: &Path) -> io::Result<KeptSnapshots> {
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> io::Result<KeptSnapshots> {
         std::fs::create_dir_all(folder)?;
         let kept = KeptSnapshots {
             folder: folder.to_owned(),
+            cipher: cipher.clone(),
         };
         for entry in std::fs::read_dir(folder)? {
             let path = entry?.path();
@@ -88,8 +92,7 @@ impl KeptSnapshots {
                 return Ok(());
             }
         }
-        let file = File::open(self.path(group, BYTES))?;
-        let mut from = io::BufReader::with_capacity(1 << 18, file);
+        let mut from = read_snapshot(&self.path(group, BYTES), &self.cipher)?;
         machine.read_snapshot(&mut from, &bytes)?;
         if machine.mark()?.as_deref() == Some(&bytes[..]) {
             return Ok(());
@@ -133,7 +136,8 @@ mod tests {
     }
 
     fn received(folder: &Path) -> SnapshotFile {
-        let (snapshot, mut file) = SnapshotFile::create(&folder.join("in")).unwrap();
+        let (snapshot, mut file) =
+            SnapshotFile::create(&folder.join("in"), &Cipher::ephemeral()).unwrap();
         file.write_all(b"bytes").unwrap();
         snapshot
     }
@@ -142,12 +146,12 @@ mod tests {
     fn what_is_kept_is_whole_or_gone_after_a_start() {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("kept");
-        let kept = KeptSnapshots::open(&folder).unwrap();
+        let kept = KeptSnapshots::open(&folder, &Cipher::ephemeral()).unwrap();
         let group = GroupId(7);
         kept.keep(group, received(home.path()), b"mark").unwrap();
         assert_eq!(names(home.path()), ["kept"]);
         let both = ["0000000000000007.mark", "0000000000000007.snapshot"];
-        KeptSnapshots::open(&folder).unwrap();
+        KeptSnapshots::open(&folder, &Cipher::ephemeral()).unwrap();
         assert_eq!(names(&folder), both);
         assert_eq!(kept.mark(group).unwrap().unwrap(), b"mark");
 
@@ -161,7 +165,7 @@ mod tests {
             folder.join("0000000000000007.unfinished"),
         )
         .unwrap();
-        KeptSnapshots::open(&folder).unwrap();
+        KeptSnapshots::open(&folder, &Cipher::ephemeral()).unwrap();
         assert!(names(&folder).is_empty(), "bytes without a mark");
 
         kept.keep(group, received(home.path()), b"mark").unwrap();

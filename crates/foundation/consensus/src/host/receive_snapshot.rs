@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
+use quorate_seal::{Cipher, SealedWriter};
+
 use crate::host::blocking;
 use crate::host::clock::Moment;
 use crate::host::config::SNAPSHOT_IDLE_MAX;
@@ -21,7 +23,7 @@ use crate::host::types::GroupId;
 struct Transfer {
     id: u64,
     snapshot: SnapshotFile,
-    file: File,
+    file: SealedWriter<File>,
     length: u64,
     touched: Moment,
 }
@@ -30,18 +32,20 @@ struct Transfer {
 #[derive(Clone)]
 pub(crate) struct Incoming {
     folder: PathBuf,
+    cipher: Cipher,
     transfers: Arc<Mutex<HashMap<GroupId, Transfer>>>,
 }
 
 impl Incoming {
     /// Starts with an empty `folder`: what is in it was left by transfers that ended with the host.
-    pub(crate) fn open(folder: &Path) -> io::Result<Incoming> {
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> io::Result<Incoming> {
         match std::fs::remove_dir_all(folder) {
             Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
             _ => std::fs::create_dir_all(folder)?,
         }
         Ok(Incoming {
             folder: folder.to_owned(),
+            cipher: cipher.clone(),
             transfers: Arc::default(),
         })
     }
@@ -76,7 +80,7 @@ impl Incoming {
         }
         drop(earlier);
         let name = format!("in-{}-{:016x}", piece.group.0, piece.transfer);
-        let (snapshot, file) = SnapshotFile::create(&self.folder.join(name))?;
+        let (snapshot, file) = SnapshotFile::create(&self.folder.join(name), &self.cipher)?;
         Ok(Transfer {
             id: piece.transfer,
             snapshot,
@@ -121,6 +125,7 @@ impl Incoming {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::host::snapshot_file::read_snapshot;
 
     fn piece(transfer: u64, offset: u64, bytes: &'static [u8]) -> Piece {
         Piece {
@@ -140,7 +145,7 @@ mod tests {
     fn an_interrupted_transfer_leaves_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().join("snapshots");
-        let incoming = Incoming::open(&folder).unwrap();
+        let incoming = Incoming::open(&folder, &Cipher::ephemeral()).unwrap();
         incoming.take_now(&piece(1, 0, b"half")).unwrap();
         incoming.take_now(&piece(2, 0, b"wh")).unwrap();
         assert_eq!(files(&folder), 1, "a second transfer ends the first");
@@ -158,7 +163,7 @@ mod tests {
         assert_eq!(files(&folder), 0);
 
         std::fs::write(folder.join("in-7-left"), b"by a crash").unwrap();
-        Incoming::open(&folder).unwrap();
+        Incoming::open(&folder, &Cipher::ephemeral()).unwrap();
         assert_eq!(files(&folder), 0);
     }
 
@@ -166,11 +171,12 @@ mod tests {
     fn a_whole_transfer_is_handed_over() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().join("snapshots");
-        let incoming = Incoming::open(&folder).unwrap();
+        let incoming = Incoming::open(&folder, &Cipher::ephemeral()).unwrap();
         incoming.take_now(&piece(1, 0, b"wh")).unwrap();
         incoming.take_now(&piece(1, 2, b"ole")).unwrap();
         let snapshot = incoming.finish(GroupId(7), 1, 5).unwrap();
-        let text = io::read_to_string(snapshot.open().unwrap()).unwrap();
+        let file = folder.read_dir().unwrap().next().unwrap().unwrap().path();
+        let text = io::read_to_string(read_snapshot(&file, &Cipher::ephemeral()).unwrap()).unwrap();
         assert_eq!(text, "whole");
         drop(snapshot);
         assert_eq!(files(&folder), 0);

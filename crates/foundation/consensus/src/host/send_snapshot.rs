@@ -1,12 +1,13 @@
 //! A machine's whole state on its way to a replica that the log does not reach any more.
 
-use std::fs::File;
-use std::io::{self, Read, Write};
-use std::path::PathBuf;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
+
+use quorate_seal::{ScratchFile, ScratchReader};
 
 use crate::host::applied::Mark;
 use crate::host::blocking;
@@ -16,7 +17,6 @@ use crate::host::config::{
 use crate::host::machine::DurableMachine;
 use crate::host::messages::{INSTALL, Install, PIECE, Piece};
 use crate::host::post::Hub;
-use crate::host::snapshot_file::SnapshotFile;
 use crate::host::types::{GroupId, Vote};
 use crate::types::Voter;
 
@@ -50,9 +50,9 @@ impl SnapshotSender {
         // What the peer will have must stay within the log's reach.
         let _kept = cell.keep_log();
         let transfer = rand::random();
-        let path = self.folder.join(format!("out-{}-{transfer:016x}", group.0));
+        let folder = self.folder.clone();
         let machine = cell.machine.clone();
-        let written = blocking::run(move || write_out(machine.as_ref(), path)).await;
+        let written = blocking::run(move || write_out(machine.as_ref(), &folder)).await;
         let (file, mark) = written
             .map_err(|e| e.to_string())?
             .map_err(|e| e.to_string())?;
@@ -73,11 +73,11 @@ impl SnapshotSender {
     }
 }
 
-fn write_out(machine: &dyn DurableMachine, path: PathBuf) -> io::Result<(SnapshotFile, Mark)> {
-    let (file, writing) = SnapshotFile::create(&path)?;
+fn write_out(machine: &dyn DurableMachine, folder: &Path) -> io::Result<(ScratchFile, Mark)> {
+    let writing = ScratchFile::new_in(folder)?;
     let mut out = io::BufWriter::with_capacity(1 << 18, writing);
     let mark = machine.write_snapshot(&mut out)?;
-    out.flush()?;
+    let file = out.into_inner()?;
     let mark = Mark::from_bytes(&mark).map_err(io::Error::other)?;
     Ok((file, mark))
 }
@@ -87,9 +87,9 @@ async fn send_pieces(
     group: GroupId,
     peer: &Voter,
     transfer: u64,
-    file: &SnapshotFile,
+    file: &ScratchFile,
 ) -> Result<u64, String> {
-    let mut reading = file.open().map_err(|e| e.to_string())?;
+    let mut reading = file.reader();
     let mut offset = 0;
     loop {
         if !hub.talks_to(peer.id()) {
@@ -122,7 +122,7 @@ async fn send_pieces(
     }
 }
 
-fn read_piece(mut file: File) -> io::Result<(File, Bytes)> {
+fn read_piece(mut file: ScratchReader) -> io::Result<(ScratchReader, Bytes)> {
     let mut bytes = Vec::with_capacity(SNAPSHOT_PIECE_BYTES);
     Read::by_ref(&mut file)
         .take(SNAPSHOT_PIECE_BYTES as u64)

@@ -1,8 +1,23 @@
 //! A snapshot on its way in: a file that is gone when nobody needs it any more.
 
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
+
+use quorate_seal::{Cipher, SealedReader, SealedWriter};
+
+/// A sealed stream follows it. Older releases wrote the snapshot as it is.
+const MAGIC: &[u8] = b"quorate-sealed-snapshot 1\n";
+
+/// Reads the snapshot in a file.
+pub(crate) fn read_snapshot(path: &Path, cipher: &Cipher) -> io::Result<Box<dyn BufRead>> {
+    let mut from = BufReader::new(File::open(path)?);
+    if !from.fill_buf()?.starts_with(MAGIC) {
+        return Ok(Box::new(from));
+    }
+    from.consume(MAGIC.len());
+    Ok(Box::new(SealedReader::new(from, cipher.clone())))
+}
 
 /// A snapshot's bytes. Openraft also handles snapshots that stand for "the machine is flushed up to here": they have
 /// no file.
@@ -13,17 +28,23 @@ pub(crate) struct SnapshotFile {
 
 impl SnapshotFile {
     /// An empty file of this name, and the way to write it.
-    pub(crate) fn create(path: &Path) -> io::Result<(SnapshotFile, File)> {
-        let file = OpenOptions::new()
+    pub(crate) fn create(
+        path: &Path,
+        cipher: &Cipher,
+    ) -> io::Result<(SnapshotFile, SealedWriter<File>)> {
+        let mut file = OpenOptions::new()
             .create(true)
             .truncate(true)
             .write(true)
             .open(path)?;
-        let path = Some(path.to_owned());
-        Ok((SnapshotFile { path }, file))
+        let snapshot = SnapshotFile {
+            path: Some(path.to_owned()),
+        };
+        file.write_all(MAGIC)?;
+        Ok((snapshot, SealedWriter::new(file, cipher.clone())))
     }
 
-    /// The file's bytes from the start.
+    /// The file, as it lies on the disk.
     pub(crate) fn open(&self) -> io::Result<File> {
         match &self.path {
             Some(path) => File::open(path),
@@ -58,7 +79,7 @@ mod tests {
     fn a_snapshot_that_is_given_up_leaves_no_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("1.snapshot");
-        let (snapshot, _writing) = SnapshotFile::create(&path).unwrap();
+        let (snapshot, _writing) = SnapshotFile::create(&path, &Cipher::ephemeral()).unwrap();
         assert!(snapshot.open().is_ok());
         drop(snapshot);
         assert!(!path.exists());

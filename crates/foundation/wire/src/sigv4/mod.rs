@@ -25,10 +25,7 @@ mod verify;
 mod tests;
 
 pub use payload::{CONTENT_SHA256, Payload, UNSIGNED_PAYLOAD};
-pub use presented::{Presented, Scope};
+pub use presented::{Presented, Scope, session_token};
 pub use refusal::RequestTime;
 pub use signing_key::Secret;
 pub use verify::{SignedRequest, Verified, Verifier, sign};
-
-/// Gives the secret of an access key; none when there is no such key.
-pub type SecretOf = std::sync::Arc<dyn Fn(&str) -> Option<Secret> + Send + Sync>;

@@ -102,7 +102,7 @@ impl Presented {
     ///
     /// # Errors
     /// `MissingAuthenticationToken` when there is none, `IncompleteSignature` when a part is missing
-    /// or misspelt, `InvalidClientTokenId` when it comes with a session token, `SignatureDoesNotMatch`
+    /// or misspelt, `SignatureDoesNotMatch`
     /// when its scope contradicts its date.
     pub fn read(target: &str, headers: &HeaderMap) -> Result<Presented, FrontDoorError> {
         let query = decode_query(split_target(target).1)?;
@@ -119,12 +119,6 @@ impl Presented {
             (true, false) => read_header(headers)?,
             (false, true) => read_query(&query)?,
         };
-        let token_in_query = query
-            .iter()
-            .any(|(name, _)| name == b"X-Amz-Security-Token");
-        if token_in_query || headers.contains_key("x-amz-security-token") {
-            return Err(refusal::session_token());
-        }
         presented.check_scope()
     }
 
@@ -145,6 +139,22 @@ impl Presented {
         }
         Ok(self)
     }
+}
+
+/// The session token of a request. The holder of the keys checks it.
+#[must_use]
+pub fn session_token(target: &str, headers: &HeaderMap) -> Option<String> {
+    let token = match headers.get("x-amz-security-token") {
+        Some(value) => value.as_bytes().to_vec(),
+        None => {
+            let query = decode_query(target.split_once('?')?.1).ok()?;
+            query
+                .into_iter()
+                .find(|(name, _)| name == b"X-Amz-Security-Token")?
+                .1
+        }
+    };
+    Some(String::from_utf8_lossy(&token).into_owned())
 }
 
 fn read_header(headers: &HeaderMap) -> Result<Presented, FrontDoorError> {

@@ -104,13 +104,6 @@ pub(crate) fn malformed_query() -> FrontDoorError {
     refusal(StatusCode::NOT_FOUND, "MalformedQueryString", message)
 }
 
-/// The request carries a session token.
-pub(crate) fn session_token() -> FrontDoorError {
-    let mut error = unknown_key();
-    error.message += " Quorate issues no session token, so send none (unset AWS_SESSION_TOKEN). `quorate up --test` accepts any.";
-    error
-}
-
 /// The access key is not known.
 pub(crate) fn unknown_key() -> FrontDoorError {
     let message = String::from("The security token included in the request is invalid.");

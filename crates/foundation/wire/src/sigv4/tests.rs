@@ -260,7 +260,7 @@ fn refusals_carry_the_codes_of_aws() {
     let unknown = Owned::rds().authorization("AKIDEXAMPLE", "AKIDUNKNOWN");
     assert_eq!(unknown.code(), (403, "InvalidClientTokenId"));
     let session = Owned::parse(fixture!("session-token").1);
-    assert_eq!(session.code(), (403, "InvalidClientTokenId"));
+    assert!(super::session_token(&session.target, &session.headers).is_some());
     let no_host = Owned::rds().authorization("host;", "");
     assert_eq!(no_host.code(), (403, "SignatureDoesNotMatch"));
     let other_day = Owned::rds().authorization("/20150830/", "/20150831/");

@@ -8,6 +8,7 @@ use http::{HeaderMap, HeaderValue, Method};
 use quorate_base::{RegionName, UnixMillis};
 
 use super::{RequestTime, Secret, SignedRequest, Verifier};
+use crate::access::Need;
 use crate::query::Form;
 
 /// How long a token holds, whatever it says itself.
@@ -18,7 +19,7 @@ const ACTION: &str = "connect";
 #[derive(Debug, Clone, Copy)]
 pub struct Audience {
     /// Its name in a signature's scope.
-    service: &'static str,
+    pub service: &'static str,
     /// The parameter that names the user.
     user_parameter: &'static str,
 }
@@ -68,6 +69,13 @@ pub enum Refusal {
     #[error("The token's signature is invalid: {0}.")]
     Signature(&'static str),
 }
+
+/// The rights that a login needs, given the account of the token's key.
+pub type LoginNeeds<'a> = &'a dyn Fn(&str) -> Vec<Need>;
+
+/// Checks a token and the rights of its key. The error is a sentence for the log.
+pub type LoginCheck =
+    std::sync::Arc<dyn Fn(&str, &Expected<'_>, LoginNeeds<'_>) -> Result<(), String> + Send + Sync>;
 
 /// Checks a token. `secret_of` gives the secret of an access key id, none when there is no such key.
 ///

@@ -228,10 +228,6 @@ impl fmt::Display for DynamoDbVerdict {
             self.clients, self.seed
         )?;
         writeln!(f)?;
-        for (at_ms, text) in &self.timeline {
-            writeln!(f, "  {:>9}  {text}", seconds(*at_ms))?;
-        }
-        writeln!(f)?;
         let yes = |yes: bool| if yes { "yes" } else { "NO" };
         let rows = [
             ("acknowledged writes", self.acknowledged.to_string()),

@@ -19,12 +19,23 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 pub struct OwnRegion {
     folder: PathBuf,
     up: Child,
+    /// Nodes that restart read it again.
+    config: Option<tempfile::NamedTempFile>,
 }
 
 impl OwnRegion {
     /// Starts regions on a new folder and waits until they serve.
     pub async fn start(regions: &[&str]) -> anyhow::Result<OwnRegion> {
         OwnRegion::start_with(regions, 1, None).await
+    }
+
+    /// The same with a second in place of each minute of metrics and scaling.
+    pub async fn start_hurried(regions: &[&str]) -> anyhow::Result<OwnRegion> {
+        let config = tempfile::NamedTempFile::new()?;
+        std::fs::write(&config, "scaling_minute_s = 1")?;
+        let mut own = OwnRegion::start_with(regions, 1, Some(config.path())).await?;
+        own.config = Some(config);
+        Ok(own)
     }
 
     /// The same with so many nodes in each zone, and a configuration file.
@@ -49,7 +60,11 @@ impl OwnRegion {
             .stderr(log)
             .process_group(0)
             .spawn()?;
-        let mut own = OwnRegion { folder, up };
+        let mut own = OwnRegion {
+            folder,
+            up,
+            config: None,
+        };
         let serves = tokio::time::timeout(START_TIMEOUT, own.serves()).await;
         if let Err(why) = serves.context("the region does not start").flatten() {
             // An `up` that failed leaves its folder. The error has its log.

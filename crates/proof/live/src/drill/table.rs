@@ -111,6 +111,35 @@ impl LiveTable {
         self.wait_active().await
     }
 
+    /// Creates the table with provisioned writes that track a use of 50 %.
+    pub async fn make_scaling(&self) -> anyhow::Result<()> {
+        self.make().await?;
+        let units = json!({"ReadCapacityUnits": 100, "WriteCapacityUnits": 10});
+        self.api.dynamodb("UpdateTable", json!({"TableName": self.name, "BillingMode": "PROVISIONED", "ProvisionedThroughput": units})).await?;
+        let target = json!({
+            "ServiceNamespace": "dynamodb", "ResourceId": format!("table/{}", self.name),
+            "ScalableDimension": "dynamodb:table:WriteCapacityUnits", "MinCapacity": 10, "MaxCapacity": 70, "PolicyName": "drill",
+            "TargetTrackingScalingPolicyConfiguration": {
+                "TargetValue": 50, "PredefinedMetricSpecification": {"PredefinedMetricType": "DynamoDBWriteCapacityUtilization"},
+            },
+        });
+        for operation in ["RegisterScalableTarget", "PutScalingPolicy"] {
+            self.api.call(Call::scaling(operation, &target)).await?;
+        }
+        self.wait_active().await
+    }
+
+    /// Its provisioned write units.
+    pub async fn write_capacity(&self) -> anyhow::Result<usize> {
+        let mut described = self
+            .api
+            .dynamodb("DescribeTable", json!({"TableName": self.name}))
+            .await?;
+        Ok(serde_json::from_value(
+            described["Table"]["ProvisionedThroughput"]["WriteCapacityUnits"].take(),
+        )?)
+    }
+
     /// Creates or deletes a replica, and waits for it.
     pub(super) async fn update_replica(
         &self,

@@ -8,6 +8,8 @@ mod office;
 mod recovery;
 mod setup;
 
+use quorate_installation::config::Config;
+
 use crate::cli::{RegionArgs, RegionCommand};
 
 /// Does what the subcommand says, in the folder that holds the region's certificate authority.
@@ -38,8 +40,19 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
             departure::stay(&office, &node).await
         }
         RegionCommand::Drain { office, node, .. } => departure::drain(&office, &node).await,
-        RegionCommand::Survive { data, zone, yes } => {
-            recovery::survive(&data.layout()?, &zone, yes).await
+        RegionCommand::Survive {
+            data,
+            config,
+            zone,
+            yes,
+        } => {
+            recovery::survive(
+                &data.layout()?,
+                &Config::load(config.as_deref())?,
+                &zone,
+                yes,
+            )
+            .await
         }
         RegionCommand::ArchiveKey { office } => recovery::archive_key(&office).await,
         RegionCommand::AdoptArchive { office } => recovery::adopt_archive(&office).await,

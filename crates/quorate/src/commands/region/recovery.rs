@@ -3,6 +3,8 @@
 use anyhow::ensure;
 
 use quorate_base::{NodeId, ZoneName};
+use quorate_installation::config::Config;
+use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_rds::model::name_told;
@@ -15,11 +17,12 @@ use crate::table::{print_table, say};
 /// Says what may be lost, asks, and has the region go on from one zone.
 pub(super) async fn survive(
     layout: &Layout,
+    config: &Config,
     zone: &ZoneName,
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
     let _lock = layout.take_lock()?;
-    let plan = Survival::plan(layout, zone).await?;
+    let plan = Survival::plan(layout, RootKeys::of(config)?, zone).await?;
     let row = |Outlook { kind, fate }: &Outlook| {
         let as_of = fate
             .as_of

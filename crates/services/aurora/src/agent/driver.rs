@@ -12,6 +12,11 @@ impl Driven for Member {
     type Error = StepError;
 
     async fn look(&mut self) -> Result<Progress, StepError> {
+        self.asleep
+            .take_if(|look| !look.is_current(&self.host.base.catalog));
+        if self.asleep.is_some() {
+            return Ok(Progress::Asleep);
+        }
         self.notice_exit();
         let Some(look) = Look::at(&self.host.base.catalog, &self.resource_id)? else {
             return self.leave_when_gone().await;
@@ -19,6 +24,7 @@ impl Driven for Member {
         if look.member().node.as_ref() != Some(&self.host.base.config.node) {
             return self.leave_when_gone().await;
         }
+        self.keep_folder(&look).await?;
         self.notice_opened(&look);
         let facts = self.facts(&look);
         let step = decide_member(&facts);
@@ -28,14 +34,20 @@ impl Driven for Member {
         }
         if !matches!(
             step,
-            MemberStep::Supervise | MemberStep::Upgrade | MemberStep::Wait(_)
+            MemberStep::Supervise | MemberStep::Upgrade | MemberStep::Pause | MemberStep::Wait(_)
         ) {
             tracing::info!(member = %look.name(), ?step, epoch = %facts.epoch, "member of a cluster");
+        }
+        if step == MemberStep::Supervise
+            && let Err(error) = self.keep_capacity(&look).await
+        {
+            tracing::warn!(member = %look.name(), %error, "a serverless member was not measured");
         }
         let progress = self.perform(&look, step).await?;
         if progress == Progress::Steady {
             self.failing_since = None;
         }
+        self.asleep = (progress == Progress::Asleep).then_some(look);
         Ok(progress)
     }
 

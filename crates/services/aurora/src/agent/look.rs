@@ -1,6 +1,6 @@
 //! One look at a member: what the catalog says of its cluster at one moment.
 
-use quorate_base::{Epoch, UnixMillis};
+use quorate_base::{Epoch, Revision, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Stored, retry};
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterParameterGroup, ClusterUpgrade};
@@ -19,13 +19,20 @@ pub(super) struct Look {
     name: String,
     cluster_group: Option<ClusterParameterGroup>,
     member_group: Option<ParameterGroup>,
+    group_revisions: [Option<Revision>; 2],
 }
 
 impl Look {
     /// Reads the local view; none when no cluster has a member with this resource id.
     pub(super) fn at(catalog: &Catalog, resource_id: &str) -> Result<Option<Look>, CatalogError> {
         let view = catalog.view();
-        for stored in view.list::<Cluster>()? {
+        let has_it = |cluster: &Cluster| {
+            cluster
+                .members
+                .values()
+                .any(|m| m.resource_id == resource_id)
+        };
+        for stored in view.select(has_it)? {
             let mut members = stored.record.members.iter();
             let Some((name, member)) = members.find(|(_, m)| m.resource_id == resource_id) else {
                 continue;
@@ -35,12 +42,27 @@ impl Look {
             let member_group = view.read::<ParameterGroup>(&member.parameter_group)?;
             return Ok(Some(Look {
                 name: name.clone(),
+                group_revisions: [
+                    cluster_group.as_ref().map(|group| group.revision),
+                    member_group.as_ref().map(|group| group.revision),
+                ],
                 cluster_group: cluster_group.map(|group| group.record),
                 member_group: member_group.map(|group| group.record),
                 stored,
             }));
         }
         Ok(None)
+    }
+
+    /// Whether another look would find the same.
+    pub(super) fn is_current(&self, catalog: &Catalog) -> bool {
+        let view = catalog.view();
+        let groups = [
+            view.revision_of::<ClusterParameterGroup>(&self.cluster().settings.parameter_group),
+            view.revision_of::<ParameterGroup>(&self.member().parameter_group),
+        ];
+        view.revision_of::<Cluster>(&self.stored.id) == Some(self.stored.revision)
+            && groups == self.group_revisions
     }
 
     pub(super) fn cluster(&self) -> &Cluster {

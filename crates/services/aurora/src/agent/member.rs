@@ -9,7 +9,8 @@ use tokio::time::Instant;
 use quorate_base::{Epoch, UnixMillis};
 use quorate_engines::EngineError;
 use quorate_engines::postgres::MemberPaths;
-use quorate_rds::agent::{Analyzing, Quota, Upgrading};
+use quorate_folders::FolderSeal;
+use quorate_rds::agent::{Analyzing, Certificates, Quota, Upgrading};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
 use quorate_rds::regions::Relay;
@@ -21,6 +22,7 @@ use crate::agent::look::Look;
 use crate::agent::mount::{MountProcess, MountState};
 use crate::agent::moving::Moving;
 use crate::agent::opened;
+use crate::agent::serverless::Meter;
 use crate::agent::storage::StorageWatch;
 use crate::decide::member::{EngineFacts, MemberFacts, MountFacts};
 
@@ -43,6 +45,8 @@ pub(super) struct Member {
     pub(super) host: Arc<AuroraHost>,
     pub(super) resource_id: String,
     pub(super) paths: MemberPaths,
+    pub(super) folder_seal: FolderSeal,
+    pub(super) certificates: Certificates,
     pub(super) mount: Option<Mount>,
     pub(super) engine: Option<Engine>,
     /// The way to a source in another region.
@@ -64,6 +68,10 @@ pub(super) struct Member {
     /// Since when a reader does not stream though it could.
     pub(super) silent_since: Option<Instant>,
     quota: Option<Quota>,
+    /// Set while a serverless engine runs.
+    pub(super) meter: Option<Meter>,
+    /// The look that found it asleep.
+    pub(super) asleep: Option<Look>,
     /// The writer's observations of its volume's log.
     pub(super) storage: StorageWatch,
     /// Since when its engine has not come up, whatever was tried.
@@ -86,7 +94,15 @@ impl Member {
         let paths = MemberPaths::new(&folder, &host.base.account)?;
         // An epoch that an earlier run of this node opened is not opened again: its mount ended with it.
         let gave_up = opened::read(paths.root())?;
+        let base = &host.base;
         Ok(Member {
+            folder_seal: FolderSeal::new(
+                &base.catalog,
+                &base.lease,
+                &base.config.node,
+                paths.root(),
+            ),
+            certificates: Certificates::default(),
             host,
             resource_id: resource_id.to_owned(),
             paths,
@@ -102,6 +118,8 @@ impl Member {
             has_unrepeatable: false,
             silent_since: None,
             quota: None,
+            meter: None,
+            asleep: None,
             failing_since: None,
             withheld: Withheld::default(),
             rest_until: None,
@@ -114,6 +132,7 @@ impl Member {
                 epoch: Epoch::default(),
                 gave_up: false,
                 lag_ms: None,
+                is_idle: false,
                 detail: None,
             },
         })
@@ -198,6 +217,7 @@ impl Member {
         MemberFacts {
             desired: cluster.desired,
             deleted: records::may_let_go(cluster, look.name()),
+            paused: look.member().is_paused(),
             writes: look.writes(),
             epoch: cluster.epoch,
             created: cluster.created,
@@ -224,9 +244,18 @@ impl Member {
         !look.writes() && engine.any(|engine| !engine.version.is_of_series(recorded))
     }
 
-    pub(super) fn adopt(&mut self, engine: Engine, class: &str) {
+    pub(super) fn adopt(&mut self, engine: Engine, look: &Look) {
         let (host, server) = (&self.host.base, engine.server.sql.clone());
-        self.quota = Some(Quota::of_class(host, &self.resource_id, server, class));
+        self.quota = Some(Quota::of_class(
+            host,
+            &self.resource_id,
+            server,
+            look.cluster().class_of(look.member()).as_ref(),
+        ));
+        self.meter = look
+            .cluster()
+            .scaling_of(look.member())
+            .map(|_| Meter::default());
         self.host
             .base
             .note_cluster_server(&self.resource_id, Some(engine.server.sql.clone()));
@@ -237,6 +266,7 @@ impl Member {
     fn drop_engine(&mut self) {
         self.host.base.note_cluster_server(&self.resource_id, None);
         self.quota = None;
+        self.meter = None;
         self.engine = None;
         self.analyzing = None;
     }
@@ -341,6 +371,7 @@ impl Member {
             epoch,
             gave_up: self.gave_up == Some(epoch),
             lag_ms: None,
+            is_idle: false,
             detail,
         });
     }

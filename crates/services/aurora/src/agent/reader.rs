@@ -47,6 +47,7 @@ impl Member {
             engine: AuroraEngineState::Reading,
             epoch: look.epoch(),
             gave_up: false,
+            is_idle: self.is_idle(look),
             lag_ms: following.lag_ms,
             detail: following.trouble,
         });
@@ -162,7 +163,8 @@ impl Member {
         let ours = AtomicBool::new(false);
         look.change(&self.host, |cluster, at| {
             let mut others = cluster.members.iter().filter(|(id, _)| *id != at.member);
-            let may = cannot_wait || others.all(|(_, member)| cluster.runs(member));
+            let may =
+                cannot_wait || others.all(|(_, member)| cluster.runs(member) || member.is_paused());
             ours.store(may, Ordering::Relaxed);
             may.then(|| records::member_builds(cluster, at)).flatten()
         })

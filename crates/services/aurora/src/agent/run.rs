@@ -43,18 +43,18 @@ pub async fn run_segments(host: Arc<AuroraHost>) {
 
 /// Resource ids of the members that are placed here.
 fn placed(host: &AuroraHost) -> BTreeSet<String> {
-    let clusters = host.base.catalog.view().list::<Cluster>();
-    let clusters = clusters.unwrap_or_else(|e| {
-        tracing::error!(error = %e, "clusters cannot be read");
-        Vec::new()
+    let mut placed = BTreeSet::new();
+    let visited = host.base.catalog.view().visit(|_, _, cluster: &Cluster| {
+        let here = cluster
+            .members
+            .values()
+            .filter(|member| member.node.as_ref() == Some(&host.base.config.node));
+        placed.extend(here.map(|member| member.resource_id.clone()));
     });
-    let members = clusters
-        .into_iter()
-        .flat_map(|c| c.record.members.into_values());
-    members
-        .filter(|member| member.node.as_ref() == Some(&host.base.config.node))
-        .map(|member| member.resource_id)
-        .collect()
+    if let Err(e) = visited {
+        tracing::error!(error = %e, "clusters cannot be read");
+    }
+    placed
 }
 
 /// Resource ids of the members that left something here, wanted or not.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rand::Rng;
 
 use quorate_control::Progress;
-use quorate_rds::agent::{StepError, listen_address, prepare_folder};
+use quorate_rds::agent::{StepError, listen_address};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
 use quorate_volume::Layout;
@@ -43,6 +43,7 @@ impl Member {
                 look.change(&self.host, records::member_stopped).await?;
                 return Ok(Progress::Waiting);
             }
+            MemberStep::Pause => return self.pause(look).await,
             MemberStep::LetGo => return self.let_go(look).await,
             MemberStep::GiveUp => self.give_up(look).await,
             MemberStep::MountWriter => self.mount_writer(look).await?,
@@ -137,7 +138,7 @@ impl Member {
             epoch: VolumeEpoch(look.epoch().0),
             format: !look.cluster().created,
         };
-        prepare_folder(&self.host.base, &self.paths)?;
+        self.prepare_folder(look)?;
         if !self.claim_epoch(look).await? {
             return Ok(());
         }
@@ -164,7 +165,7 @@ impl Member {
             follows: look.engine().shares_files() && !alone && look.cluster().replicates.is_none(),
         };
         look.change(&self.host, records::member_builds).await?;
-        prepare_folder(&self.host.base, &self.paths)?;
+        self.prepare_folder(look)?;
         self.start_mount(look, mode, None).await?;
         self.is_alone = alone;
         self.view_follows = look.cluster().unrepeatable_at;
@@ -192,6 +193,7 @@ impl Member {
             node: base.config.node.clone(),
             mountpoint,
             owner: (base.account.uid(), base.account.gid()),
+            engine_uid: base.account.of(self.paths.root()).uid(),
             layout: layout.clone(),
             cache_bytes: self.host.config.cache_bytes,
             mode,
@@ -257,7 +259,7 @@ impl Member {
             return Err(e.into());
         }
         self.withheld.came_up(&engine.digest);
-        self.adopt(engine, &look.member().class);
+        self.adopt(engine, look);
         Ok(())
     }
 

@@ -83,7 +83,7 @@ impl Member {
         self.settle(None).await?;
         let base = &self.host.base;
         let place = MemberPaths::new(&self.paths.data().join(upgraded::FOLDER), &base.account)?;
-        prepare_folder(base, &place)?;
+        prepare_folder(base, &place, &look.cluster().resource_id)?;
         let tool = server
             .cluster
             .clone()

@@ -1,11 +1,11 @@
 //! The segments on this node, and the mounts over volumes: arranged as the catalog says, reported as they are.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use quorate_base::NodeId;
-use quorate_control::{CatalogError, Stored, Txn};
+use quorate_base::{NodeId, Revision};
+use quorate_control::{CatalogError, Stored, Txn, View, key_of};
 use quorate_rds::clusters::model::{
     Cluster, Group, Progress, SegmentHealth, SegmentReport, Volume, VolumeReport, WriterReport,
 };
@@ -19,19 +19,69 @@ use crate::mount::MountOrder;
 
 /// Time between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The same for the volumes of sleeping clusters, while the catalog does not change them.
+const ASLEEP_LOOK_EVERY: Duration = Duration::from_secs(15);
+
+/// The volumes as the last look saw them in the catalog.
+#[derive(Default)]
+struct Seen {
+    at: Revision,
+    volumes: BTreeMap<VolumeId, Revision>,
+    /// Those whose clusters do not sleep.
+    awake: BTreeSet<VolumeId>,
+}
+
+impl Seen {
+    /// The volumes that are awake, or have changed since the last call.
+    fn stirring(&mut self, view: &View) -> Result<BTreeSet<VolumeId>, CatalogError> {
+        let mut now = Seen {
+            at: view.revision(),
+            ..Seen::default()
+        };
+        if now.at == self.at {
+            return Ok(self.awake.clone());
+        }
+        let awake = view.select(|cluster: &Cluster| cluster.asleep_since().is_none())?;
+        now.awake.extend(
+            awake
+                .into_iter()
+                .map(|stored| VolumeId(stored.record.resource_id)),
+        );
+        view.visit(|id, revision, _: &Volume| {
+            now.volumes.insert(VolumeId(id.to_owned()), revision);
+        })?;
+        let before = std::mem::replace(self, now);
+        let all = before.volumes.keys().chain(self.volumes.keys());
+        let changed = all.filter(|volume| before.volumes.get(volume) != self.volumes.get(volume));
+        Ok(changed
+            .chain(&before.awake)
+            .chain(&self.awake)
+            .cloned()
+            .collect())
+    }
+}
 
 /// Looks after segments and mounts, for ever.
 pub(super) async fn run(host: Arc<AuroraHost>) {
     let mut bell = host.base.catalog.view().subscribe();
-    let mut reported = BTreeSet::new();
+    let (mut seen, mut all_due) = (Seen::default(), Instant::now());
     loop {
         bell.mark_unchanged();
-        match arrange(&host).await {
-            Ok(volumes) => {
-                report(&host, &volumes, &reported);
-                reported = volumes;
+        let look = async {
+            let mut due = seen.stirring(host.base.catalog.view())?;
+            if all_due <= Instant::now() {
+                all_due = Instant::now() + ASLEEP_LOOK_EVERY;
+                due.extend(seen.volumes.keys().cloned().chain(host.segments.volumes()));
             }
-            Err(e) => tracing::warn!(error = %e, "segments cannot be arranged"),
+            for volume in &due {
+                arrange(&host, volume).await?;
+                report(&host, volume);
+            }
+            Ok::<_, CatalogError>(())
+        };
+        if let Err(e) = look.await {
+            tracing::warn!(error = %e, "segments cannot be arranged");
+            all_due = Instant::now();
         }
         tokio::select! {
             _ = bell.changed() => {}
@@ -40,46 +90,39 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
     }
 }
 
-/// Makes and removes segments as the catalog places them, and tells mounts of layouts and the catalog of growth. The
-/// volumes of which something is here.
-async fn arrange(host: &AuroraHost) -> Result<BTreeSet<VolumeId>, CatalogError> {
+/// Makes and removes segments as the catalog places them, and tells mounts of layouts and the catalog of growth.
+async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
     let view = host.base.catalog.view();
-    let stored = view.list::<Volume>()?;
-    let known: BTreeSet<VolumeId> = stored.iter().map(|v| VolumeId(v.id.clone())).collect();
-    for volume in &known {
-        if let Some(layout) = layout_of(view, volume)? {
-            make_segments(host, &layout, &stored).await?;
-            tell_mounts(host, &layout)?;
-        }
+    let Some(stored) = view.read::<Volume>(&volume.0)? else {
+        return forget_when_gone(host, volume).await;
+    };
+    if let Some(layout) = layout_of(view, volume)? {
+        make_segments(host, &layout, &stored).await?;
+        tell_mounts(host, &layout)?;
     }
-    for volume in host.segments.volumes().difference(&known) {
-        forget_when_gone(host, volume).await?;
+    let Some(record) = wanted_groups(host, volume)
+        .and_then(|wanted| records::volume_wants(&stored.record, wanted))
+    else {
+        return Ok(());
+    };
+    match host
+        .base
+        .catalog
+        .commit(Txn::new().replace(&stored, &record))
+        .await
+    {
+        // The next look decides anew.
+        Err(CatalogError::Conflict { .. }) => Ok(()),
+        other => other.map(drop),
     }
-    for stored in stored {
-        let wanted = wanted_groups(host, &VolumeId(stored.id.clone()));
-        let grown = wanted.and_then(|wanted| records::volume_wants(&stored.record, wanted));
-        if let Some(record) = grown {
-            let txn = Txn::new().replace(&stored, &record);
-            match host.base.catalog.commit(txn).await {
-                // The next look decides anew.
-                Err(CatalogError::Conflict { .. }) => {}
-                other => drop(other?),
-            }
-        }
-    }
-    let mounted = host.mounts().values().map(|m| m.volume.clone()).collect();
-    Ok(host.segments.volumes().union(&mounted).cloned().collect())
 }
 
 /// Makes the segments that are placed here, and tells the catalog which were made.
 async fn make_segments(
     host: &AuroraHost,
     layout: &Layout,
-    stored: &[Stored<Volume>],
+    stored: &Stored<Volume>,
 ) -> Result<(), CatalogError> {
-    let Some(stored) = stored.iter().find(|stored| stored.id == layout.volume.0) else {
-        return Ok(());
-    };
     // A node that starts sees the past first. There its copies were yet to be made: an empty one would pass for the one that it
     // lost. Or others were placed here: the copies of today would pass for replaced ones. Only the newest record tells.
     let makes = makes_some(&stored.record, &layout.volume, &host.base.config.node);
@@ -90,11 +133,9 @@ async fn make_segments(
     let Some((stored, layout)) = &newest else {
         return Ok(());
     };
-    let clusters = host.base.catalog.view().list::<Cluster>()?;
-    let mut clusters = clusters
-        .iter()
-        .filter(|c| c.record.resource_id == stored.id);
-    let restored = clusters.any(|cluster| cluster.record.restore.is_none());
+    let is_restored =
+        |cluster: &Cluster| cluster.resource_id == stored.id && cluster.restore.is_none();
+    let restored = host.base.catalog.view().find(is_restored)?.is_some();
     let birth = |index, copy| birth(&stored.record, index, copy, restored);
     let made = match host.segments.arrange(layout, birth).await {
         Ok(made) => made,
@@ -172,14 +213,15 @@ fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth
 
 /// A volume that is in no record: its segments go when a quorum confirms that.
 async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
-    if host.base.catalog.read::<Volume>(&volume.0).await?.is_some() {
+    if !host.segments.volumes().contains(volume)
+        || host.base.catalog.read::<Volume>(&volume.0).await?.is_some()
+    {
         return Ok(());
     }
     tracing::info!(%volume, "a volume is gone: its segments are removed");
     if let Err(e) = host.segments.forget(volume) {
         tracing::error!(%volume, error = %e, "segments cannot be removed");
     }
-    host.base.lease.observe(&VolumeReport::key(&volume.0), None);
     Ok(())
 }
 
@@ -189,9 +231,11 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
 /// when they are new, and a writer that was replaced could write there.
 fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
-    let clusters = host.base.catalog.view().list::<Cluster>()?;
-    let mut clusters = clusters.into_iter();
-    let cluster = clusters.find(|c| c.record.resource_id == layout.volume.0);
+    let cluster = host
+        .base
+        .catalog
+        .view()
+        .find(|cluster: &Cluster| cluster.resource_id == layout.volume.0)?;
     let epoch = cluster.map(|cluster| cluster.record.epoch);
     let is_meant = |mount: &MountHandle| {
         mount.volume == layout.volume && (mount.at.is_none() || mount.at == epoch)
@@ -219,31 +263,35 @@ fn wanted_groups(host: &AuroraHost, volume: &VolumeId) -> Option<u32> {
     of_volume.find_map(|mount| Some(mount.state.borrow().volume.as_ref()?.wanted_groups))
 }
 
-fn report(host: &AuroraHost, volumes: &BTreeSet<VolumeId>, before: &BTreeSet<VolumeId>) {
-    let lease = &host.base.lease;
-    for gone in before.difference(volumes) {
-        lease.observe(&VolumeReport::key(&gone.0), None);
-    }
-    for volume in volumes {
-        let segments = host.segments.segments(volume);
-        let of_segment = |id: &SegmentId| {
-            if host.segments.is_beyond_repair(id) {
-                return Some(lost_report(id));
-            }
-            let status = host.segments.status(id)?;
-            Some(segment_report(id, &status, host.segments.has_pages(id)))
-        };
-        let report = VolumeReport {
-            segments: segments
-                .iter()
-                .filter_map(of_segment)
-                .chain(host.segments.lost(volume).iter().map(lost_report))
-                .collect(),
-            writer: writer_report(host, volume),
-        };
-        let bytes = serde_json::to_vec(&report).expect("reports are plain data");
-        lease.observe(&VolumeReport::key(&volume.0), Some(bytes));
-    }
+fn report(host: &AuroraHost, volume: &VolumeId) {
+    let segments = host.segments.segments(volume);
+    let of_segment = |id: &SegmentId| {
+        if host.segments.is_beyond_repair(id) {
+            return Some(lost_report(id));
+        }
+        let status = host.segments.status(id)?;
+        Some(segment_report(id, &status, host.segments.has_pages(id)))
+    };
+    let report = VolumeReport {
+        segments: segments
+            .iter()
+            .filter_map(of_segment)
+            .chain(host.segments.lost(volume).iter().map(lost_report))
+            .collect(),
+        writer: writer_report(host, volume),
+    };
+    let bytes = serde_json::to_vec(&report).expect("reports are plain data");
+    // A mount may outlast the record of its volume, and nothing would take its report back.
+    let is_known = host
+        .base
+        .catalog
+        .view()
+        .entry(&key_of::<Volume>(&volume.0))
+        .is_some();
+    host.base.lease.observe(
+        &VolumeReport::key(&volume.0),
+        (is_known && report != VolumeReport::default()).then_some(bytes),
+    );
 }
 
 fn segment_report(id: &SegmentId, status: &SegmentStatus, has_pages: bool) -> SegmentReport {

@@ -51,6 +51,14 @@ impl Member {
         }
         if is_first && !self.bootstrapped {
             server.cluster.make_accounts(self, look).await?;
+        } else if takes_writes
+            && look.member().pause.is_some()
+            && !look.cluster().upgrades.unfinished
+        {
+            // A client waits, and the engine has served like this before.
+            self.open_endpoints(look, &server).await?;
+            keep_up(look, &server).await;
+            return Ok(());
         } else if takes_writes {
             if look.cluster().upgrades.unfinished {
                 server.cluster.renew_roles(self, look).await?;
@@ -114,6 +122,7 @@ impl Member {
             engine: AuroraEngineState::Writing,
             epoch: look.epoch(),
             gave_up: false,
+            is_idle: self.is_idle(look),
             lag_ms,
             detail,
         });

@@ -8,7 +8,7 @@ use quorate_rds::model::{Desired, EventCategory};
 
 use crate::controller::World;
 use crate::controller::volume::plan_creation;
-use crate::controller::{member, modify, restore, snapshot, status, upgrade, writer};
+use crate::controller::{member, modify, pause, restore, snapshot, status, upgrade, writer};
 
 /// Something to tell of a change: of the cluster, or of one of its members.
 pub(super) struct Told<'a> {
@@ -44,6 +44,7 @@ pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     plan_creation(world, stored)
         .or_else(|| restore::plan_restore(world, stored))
         .or_else(|| status::plan_unwritable(world, stored))
+        .or_else(|| pause::plan_pauses(world, stored))
         .or_else(|| writer::plan_writer(world, stored))
         .or_else(|| member::plan_silence(world, stored))
         .or_else(|| member::plan_departure(world, stored))

@@ -7,6 +7,7 @@ mod cluster;
 mod config;
 mod member;
 mod modify;
+mod pause;
 mod rename;
 mod restore;
 mod run;

@@ -1,9 +1,11 @@
 //! The decisions about clusters that are due at one moment.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
+use quorate_base::Revision;
 use quorate_control::{CatalogError, Controller, Plan, Roster, View};
-use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot, Volume};
+use quorate_rds::clusters::model::ClusterStatus;
 use quorate_rds::controller::ControllerConfig;
 
 use crate::controller::backup::{plan_backup, plan_backup_removal};
@@ -15,7 +17,7 @@ use crate::controller::world::World;
 
 /// Longest time between two looks while there is something to decide about, and while there is nothing.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-const IDLE_LOOK_EVERY: Duration = Duration::from_secs(5);
+const IDLE_LOOK_EVERY: Duration = Duration::from_secs(10);
 
 /// Decides about clusters, their volumes, snapshots and backups.
 pub struct AuroraController {
@@ -23,6 +25,11 @@ pub struct AuroraController {
     aurora: AuroraConfig,
     /// Whether there was nothing to decide about at the last look.
     idle: bool,
+    /// The catalog's revision at the last look.
+    seen: Revision,
+    /// The revisions of the sleeping clusters to which nothing was due, by their resource ids. They are passed over until `all_due`.
+    sleeping: BTreeMap<String, Revision>,
+    all_due: Instant,
 }
 
 impl AuroraController {
@@ -33,32 +40,59 @@ impl AuroraController {
             config,
             aurora,
             idle: false,
+            seen: Revision::default(),
+            sleeping: BTreeMap::new(),
+            all_due: Instant::now(),
         }
     }
 }
 
 impl Controller for AuroraController {
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
-        self.idle = view.list::<Cluster>()?.is_empty()
-            && view.list::<Volume>()?.is_empty()
-            && view.list::<ClusterBackup>()?.is_empty()
-            && view.list::<ClusterSnapshot>()?.is_empty();
-        if self.idle {
+        let is_unchanged = std::mem::replace(&mut self.seen, view.revision()) == self.seen;
+        if self.all_due <= Instant::now() {
+            self.all_due = Instant::now() + IDLE_LOOK_EVERY;
+            self.sleeping.clear();
+        } else if self.idle && is_unchanged {
             return Ok(Vec::new());
         }
         let world = &World::look(view, roster, &self.config, &self.aurora)?;
-        let clusters = world.clusters.iter();
-        let backed_up = world.clusters.iter();
-        let backups = world.backups.iter();
-        let snapshots = world.snapshots.iter();
-        let volumes = world.volumes.values();
-        let plans = clusters
-            .filter_map(|stored| plan_cluster(world, stored))
-            .chain(backed_up.filter_map(|stored| plan_backup(world, stored)))
-            .chain(backups.filter_map(|stored| plan_backup_removal(world, stored)))
-            .chain(snapshots.filter_map(|stored| plan_snapshot(world, stored)))
-            .chain(volumes.filter_map(|stored| plan_volume(world, stored)));
-        Ok(plans.collect())
+        // Changes of clusters come first: a failover must not wait for another cluster's backup.
+        let (mut plans, mut later) = (Vec::new(), Vec::new());
+        let before = std::mem::take(&mut self.sleeping);
+        for stored in &world.clusters {
+            let (id, count) = (&stored.record.resource_id, plans.len() + later.len());
+            if before.get(id) != Some(&stored.revision) {
+                plans.extend(plan_cluster(world, stored));
+                later.extend(plan_backup(world, stored));
+                later.extend(
+                    world
+                        .volumes
+                        .get(id)
+                        .and_then(|volume| plan_volume(world, volume)),
+                );
+            }
+            let rests = stored.record.asleep_since().is_some()
+                && stored.record.status == ClusterStatus::Available;
+            if rests && plans.len() + later.len() == count {
+                self.sleeping.insert(id.clone(), stored.revision);
+            }
+        }
+        plans.append(&mut later);
+        plans.extend(
+            world
+                .backups
+                .iter()
+                .filter_map(|stored| plan_backup_removal(world, stored)),
+        );
+        plans.extend(
+            world
+                .snapshots
+                .iter()
+                .filter_map(|stored| plan_snapshot(world, stored)),
+        );
+        self.idle = plans.is_empty() && self.sleeping.len() == world.clusters.len();
+        Ok(plans)
     }
 
     fn rest(&self) -> Duration {

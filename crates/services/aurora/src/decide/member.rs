@@ -14,6 +14,8 @@ pub struct MemberFacts {
     pub desired: Desired,
     /// Whether the member is to go.
     pub deleted: bool,
+    /// Whether it is serverless, and paused.
+    pub paused: bool,
     /// Whether the member writes.
     pub writes: bool,
     /// The cluster's epoch.
@@ -82,6 +84,8 @@ pub enum MemberStep {
     StopAll,
     /// The same, as ordered: the engine may write its last checkpoint.
     StopInOrder,
+    /// Stop the engine unless a client has come, and say so.
+    Pause,
     /// Say that it is stopped.
     NoteStopped,
     /// Remove everything of the member, and say so.
@@ -127,6 +131,9 @@ pub fn decide_member(facts: &MemberFacts) -> MemberStep {
         } else {
             MemberStep::StopInOrder
         };
+    }
+    if facts.paused {
+        return MemberStep::Pause;
     }
     let wanted = facts.writes.then_some(facts.epoch);
     let promotes =
@@ -196,6 +203,7 @@ mod tests {
         MemberFacts {
             desired: Desired::Running,
             deleted: false,
+            paused: false,
             writes: true,
             epoch: Epoch(3),
             created: true,

@@ -2,9 +2,11 @@
 //!
 //! Functions over records and facts. Must not know clocks, catalogs, sessions.
 
+pub mod capacity;
 pub mod fork;
 pub mod lifecycle;
 pub mod member;
+pub mod pause;
 pub mod quorum;
 pub mod repair;
 pub mod segments;

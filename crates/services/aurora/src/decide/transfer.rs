@@ -102,7 +102,10 @@ pub enum ReadingWay {
 pub fn decide_reading(cluster: &Cluster) -> ReadingWay {
     if cluster.is_serving() && cluster.failover.is_none() {
         ReadingWay::BesideWriter
-    } else if cluster.members.is_empty() || cluster.status == ClusterStatus::Stopped {
+    } else if cluster.members.is_empty()
+        || cluster.status == ClusterStatus::Stopped
+        || cluster.asleep_since().is_some()
+    {
         ReadingWay::AtOwnEpoch
     } else {
         ReadingWay::NotYet

@@ -10,8 +10,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_rds::catalogue::find_class;
-use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterOrder, MemberDesired};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterOrder, MemberDesired, Pause};
 use quorate_rds::model::Desired;
 
 /// What the decision is made of: one consistent look at the catalog and at the leader's sessions.
@@ -83,7 +82,8 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
     let Some(writer) = writer else {
         return first_writer(facts);
     };
-    let Some(node) = &writer.node else {
+    // A paused writer is replaced when it is needed again, so that a lost zone wakes nobody.
+    let Some(node) = writer.node.as_ref().filter(|_| !writer.is_paused()) else {
         return WriterDecision::Stay;
     };
     let promote = |to: &String, reason| WriterDecision::Promote {
@@ -121,6 +121,9 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
             let best = best_reader(facts, to.as_deref());
             match best.filter(|(_, member)| cluster.runs(member)) {
                 Some((to, _)) => promote(to, ORDERED),
+                None if best.is_some_and(|(_, member)| member.pause == Some(Pause::Resuming)) => {
+                    WriterDecision::Stay
+                }
                 None => WriterDecision::DropOrder,
             }
         }
@@ -148,7 +151,11 @@ fn best_reader<'a>(
     only: Option<&str>,
 ) -> Option<(&'a String, &'a ClusterMember)> {
     let cluster = facts.cluster;
-    let memory = |class: &str| find_class(class).map_or(0, |class| class.memory_bytes);
+    let memory = |member| {
+        cluster
+            .class_of(member)
+            .map_or(0, |class| class.memory_bytes)
+    };
     cluster
         .readers()
         .filter(|(id, member)| only.is_none_or(|only| only == *id) && can_lead(facts, member))
@@ -157,7 +164,7 @@ fn best_reader<'a>(
                 !cluster.runs(member),
                 !stays(facts, member),
                 member.promotion_tier,
-                Reverse(memory(&member.class)),
+                Reverse(memory(member)),
                 *id,
             )
         })

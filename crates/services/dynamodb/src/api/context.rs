@@ -1,11 +1,13 @@
 //! What a handler works with: the region and the caller.
 
+use std::sync::OnceLock;
+
 use quorate_base::{AccountId, Arn};
 use quorate_control::{Catalog, CatalogError, Contested, Stored};
 
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
-use crate::model::TableRecord;
+use crate::model::{TableNumber, TableRecord};
 
 /// One request to one region.
 #[derive(Clone, Copy)]
@@ -16,6 +18,8 @@ pub(crate) struct Context<'a> {
     pub(crate) operation: &'a str,
     /// The host and port that the caller called.
     pub(crate) host: &'a str,
+    /// The first table whose items it is about, for metrics.
+    pub(crate) first_table: &'a OnceLock<TableNumber>,
 }
 
 impl Context<'_> {

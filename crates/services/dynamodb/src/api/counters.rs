@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::StatusCode;
 
 /// The operations that are told apart.
-const OPERATIONS: [&str; 50] = [
+pub(super) const OPERATIONS: [&str; 50] = [
     "BatchExecuteStatement",
     "BatchGetItem",
     "BatchWriteItem",

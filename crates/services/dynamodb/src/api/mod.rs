@@ -5,21 +5,23 @@
 mod constraints;
 mod context;
 mod counters;
-mod default_key;
 mod dispatch;
 mod encoding;
 mod error;
 mod figures;
 mod items;
+mod key_lock;
 mod partiql;
 mod region;
+mod rights;
 mod service;
 mod shown;
 mod streams;
 mod tables;
+mod usage;
 
 pub use counters::{BOUNDS_US, Counters, Counts};
-pub use default_key::DefaultKeyService;
 pub use figures::{NoFigures, PartitionFigures, TableFigures};
 pub use region::DynamoDbRegion;
 pub use service::DynamoDbService;
+pub use usage::Usage;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use quorate_base::RegionName;
-use quorate_control::{Catalog, Links};
+use quorate_control::{Catalog, Links, View};
 
 use crate::api::figures::TableFigures;
+use crate::api::usage::Usage;
 use crate::routing::PartitionCalls;
 use crate::throttle::Limits;
 
@@ -23,6 +24,10 @@ pub struct DynamoDbRegion {
     pub figures: Arc<dyn TableFigures>,
     /// What was drawn of its tables' throughput.
     pub limits: Limits,
+    /// Its metrics.
+    pub usage: Arc<Usage>,
+    /// Whether auto scaling looks after the writes of a table, or of its index with this name.
+    pub scales_writes: fn(&View, &str, Option<&str>) -> bool,
     /// In the mode for tests no throughput is enforced, and a change of a table is answered when it is done.
     pub is_for_tests: bool,
     /// Held while a new table takes its number. All tables share one counter, so requests that came together would conflict.

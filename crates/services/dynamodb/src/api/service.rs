@@ -1,13 +1,14 @@
 //! The service as the gateway sees it: one call in, one answer out.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Response, StatusCode};
 use quorate_base::RegionName;
+use quorate_wire::access::{Depth, Need, Needs, Operation, target_operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Answer, Call, Service};
 use serde_json::json;
@@ -18,7 +19,8 @@ use crate::api::dispatch::dispatch;
 use crate::api::encoding::{pack, unpack};
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
-use crate::api::streams;
+use crate::api::{rights, streams};
+use crate::model::TableNumber;
 
 /// What the names of the operations of DynamoDB Streams begin with.
 const STREAMS: &str = "DynamoDBStreams_20120810.";
@@ -49,7 +51,11 @@ impl DynamoDbService {
         self.counters.clone()
     }
 
-    async fn answer(&self, call: &Call) -> Result<Vec<u8>, ApiError> {
+    fn context<'a>(
+        &'a self,
+        call: &'a Call,
+        first_table: &'a OnceLock<TableNumber>,
+    ) -> Result<Context<'a>, ApiError> {
         let region = self.regions.get(&call.region).ok_or_else(|| {
             let served: Vec<&str> = self.regions.keys().map(RegionName::as_str).collect();
             ApiError::validation(format!(
@@ -60,17 +66,47 @@ impl DynamoDbService {
         })?;
         let header = |name: &str| call.headers.get(name).and_then(|v| v.to_str().ok());
         let operation = operation(call).ok_or_else(ApiError::unknown_operation)?;
-        let context = Context {
+        Ok(Context {
             region,
             account: &call.account,
             operation,
             host: header("host").unwrap_or("localhost"),
-        };
+            first_table,
+        })
+    }
+
+    fn needs_of(&self, call: &Call, depth: Depth) -> Result<Vec<Need>, ApiError> {
+        let first_table = OnceLock::new();
+        let (context, body) = (
+            self.context(call, &first_table)?,
+            unpack(&call.headers, &call.body)?,
+        );
+        rights::with_key_needs(&context, &body, rights::needs(&context, &body, depth)?)
+    }
+
+    async fn answer(&self, call: &Call) -> Result<Vec<u8>, ApiError> {
+        let first_table = OnceLock::new();
+        let context = self.context(call, &first_table)?;
+        let Context {
+            region, operation, ..
+        } = context;
         let body = unpack(&call.headers, &call.body)?;
-        if header("x-amz-target").is_some_and(|target| target.starts_with(STREAMS)) {
+        if call
+            .headers
+            .get("x-amz-target")
+            .is_some_and(|target| target.as_bytes().starts_with(STREAMS.as_bytes()))
+        {
             return Box::pin(streams::dispatch(&context, &body)).await;
         }
-        dispatch(operation, &context, &body).await
+        let began = Instant::now();
+        let answer = dispatch(operation, &context, &body).await;
+        region.usage.count_call(
+            context.first_table.get().copied(),
+            operation,
+            answer.as_ref().err(),
+            began.elapsed(),
+        );
+        answer
     }
 }
 
@@ -83,7 +119,7 @@ fn operation(call: &Call) -> Option<&str> {
 }
 
 /// An answer with its headers. The checksum is that of the bytes on the wire.
-pub(super) fn respond(
+fn respond(
     status: StatusCode,
     request_id: &str,
     asked: &HeaderMap,
@@ -115,6 +151,7 @@ fn refusal(error: &FrontDoorError) -> (StatusCode, &'static str) {
     let code = match error.code {
         "MissingAuthenticationToken" => "MissingAuthenticationTokenException",
         "IncompleteSignature" => "IncompleteSignatureException",
+        "ExpiredToken" => "ExpiredTokenException",
         "InvalidClientTokenId" => "UnrecognizedClientException",
         "SignatureDoesNotMatch"
         | "AccessDenied"
@@ -125,7 +162,7 @@ fn refusal(error: &FrontDoorError) -> (StatusCode, &'static str) {
     (StatusCode::BAD_REQUEST, code)
 }
 
-pub(super) fn refuse(request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+fn refuse(request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
     let (status, code) = refusal(error);
     let body = json!({
         "__type": format!("com.amazon.coral.service#{code}"),
@@ -143,6 +180,19 @@ impl Service for DynamoDbService {
     fn recognises(&self, headers: &HeaderMap) -> bool {
         let target = headers.get("x-amz-target");
         target.is_some_and(|target| target.as_bytes().starts_with(b"DynamoDB"))
+    }
+
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        target_operation(call).map(rights::operation)
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+        let needs = self.needs_of(call, depth).map_err(|error| FrontDoorError {
+            status: error.status,
+            code: error.code,
+            message: error.message,
+        });
+        Box::pin(std::future::ready(needs))
     }
 
     fn call(&self, call: Call) -> Answer<'_> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, CatalogError, Links};
+use quorate_control::{Catalog, Links};
+use quorate_kms::{KeyError, require_usable};
 use quorate_neighbours::offer;
 use quorate_region::transport::Router;
 
@@ -33,24 +34,30 @@ pub(crate) fn route(
 ) {
     let (backups, tables) = (catalog.clone(), catalog.clone());
     offer(links, router, BACKUP, move |_, id: String| {
-        let catalog = backups.clone();
-        async move {
-            catalog
-                .read::<Backup>(&id)
-                .await
-                .map(|found| found.map(|stored| stored.record))
-        }
+        backup(backups.clone(), id)
     });
     offer(links, router, RECOVERY, move |_, name| {
         recovery(tables.clone(), calls.clone(), name)
     });
 }
 
+async fn backup(catalog: Catalog, id: String) -> Result<Option<Backup>, KeyError> {
+    let found = catalog
+        .read::<Backup>(&id)
+        .await?
+        .map(|stored| stored.record);
+    let key = found
+        .as_ref()
+        .and_then(|backup| backup.table.sse_key_arn.as_deref());
+    require_usable(catalog.view(), key)?;
+    Ok(found)
+}
+
 async fn recovery(
     catalog: Catalog,
     calls: Arc<PartitionCalls>,
     name: String,
-) -> Result<Option<Recovery>, CatalogError> {
+) -> Result<Option<Recovery>, KeyError> {
     let Some(table) = catalog
         .read::<TableRecord>(&name)
         .await?
@@ -58,6 +65,7 @@ async fn recovery(
     else {
         return Ok(None);
     };
+    require_usable(catalog.view(), table.sse_key_arn.as_deref())?;
     let mut backup = None;
     if let Some(tap) = table.taps.recovery()
         && let Some(stored) = catalog

@@ -7,16 +7,15 @@
 //!
 //! The archive's checksum covers all of a file.
 
-use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tempfile::NamedTempFile;
 
 use quorate_archive::ObjectName;
 use quorate_dynamo_store::Change;
 use quorate_neighbours::Neighbour;
+use quorate_seal::{ScratchFile, ScratchReader};
 
 use crate::backups::error::JobError;
 use crate::backups::site::Site;
@@ -25,11 +24,11 @@ use crate::model::LogEnd;
 const MAGIC: &[u8] = b"quorate-table-changes 1\n";
 const ZSTD_LEVEL: i32 = 1;
 
-pub(super) struct FileWriter(zstd::Encoder<'static, NamedTempFile>);
+pub(super) struct FileWriter(zstd::Encoder<'static, ScratchFile>);
 
 impl FileWriter {
     pub(super) fn begin(site: &Site, end: &LogEnd) -> io::Result<FileWriter> {
-        let file = NamedTempFile::new_in(&site.scratch)?;
+        let file = ScratchFile::new_in(&site.scratch)?;
         let mut writer = FileWriter(zstd::Encoder::new(file, ZSTD_LEVEL)?);
         writer.0.write_all(MAGIC)?;
         writer.frame(end)?;
@@ -49,14 +48,14 @@ impl FileWriter {
 
     pub(super) async fn store(self, site: &Site, name: &ObjectName) -> Result<(), JobError> {
         let file = self.0.finish()?;
-        site.archive()?.store_file(name, file.path()).await?;
+        site.archive()?.store_scratch(name, &file).await?;
         Ok(())
     }
 }
 
 pub(super) struct FileReader {
     pub(super) end: LogEnd,
-    from: BufReader<zstd::Decoder<'static, BufReader<File>>>,
+    from: BufReader<zstd::Decoder<'static, ScratchReader>>,
 }
 
 impl FileReader {
@@ -66,12 +65,15 @@ impl FileReader {
         far: Option<&Neighbour>,
         name: &ObjectName,
     ) -> Result<FileReader, JobError> {
-        let path = NamedTempFile::new_in(&site.scratch)?.into_temp_path();
-        match far {
-            Some(far) => far.fetch_file(name, &path).await?,
-            None => _ = site.archive()?.fetch_file(name, &path, None).await?,
-        }
-        let mut from = BufReader::new(zstd::Decoder::new(File::open(&path)?)?);
+        let file = match far {
+            Some(far) => far.fetch_scratch(name, &site.scratch).await?,
+            None => {
+                site.archive()?
+                    .fetch_scratch(name, &site.scratch, None)
+                    .await?
+            }
+        };
+        let mut from = BufReader::new(zstd::Decoder::with_buffer(file.reader())?);
         let mut magic = [0; MAGIC.len()];
         from.read_exact(&mut magic)?;
         if magic != MAGIC {

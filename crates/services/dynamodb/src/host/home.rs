@@ -14,6 +14,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use quorate_consensus::{GroupError, Voter};
+use quorate_seal::Cipher;
 
 use crate::model::HomeId;
 
@@ -56,8 +57,8 @@ pub fn databases(folder: &Path) -> Vec<PathBuf> {
 ///
 /// # Errors
 /// When the log cannot be read or written, or the node runs.
-pub fn leave_alone(folder: &Path, own: &Voter) -> Result<(), GroupError> {
-    quorate_consensus::leave_alone(&log_folder(folder), own)
+pub fn leave_alone(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), GroupError> {
+    quorate_consensus::leave_alone(&log_folder(folder), cipher, own)
 }
 
 /// Opens the folder; its name is another one when something of it was lost. Blocks.

@@ -15,6 +15,7 @@ use quorate_consensus::{GroupError, GroupId, Host, Voter, voter_id};
 use quorate_control::{Catalog, CatalogError, Links, OnEnd, Txn};
 use quorate_dynamo_store::{PartitionId, Store, StoreError};
 use quorate_region::transport::{Caller, Requester, Router};
+use quorate_seal::Cipher;
 
 use crate::backups::Site;
 use crate::global::Region;
@@ -41,6 +42,8 @@ const TELL_AGAIN: Duration = Duration::from_millis(200);
 /// What a node's DynamoDB goes by.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostConfig {
+    /// Seals items and logs.
+    pub cipher: Cipher,
     /// The node, and where it is called.
     pub own: Voter,
     /// Where items and the log are.
@@ -103,9 +106,14 @@ impl PartitionHost {
     ) -> Boxed<'static, Result<Arc<PartitionHost>, HostError>> {
         Box::pin(async move {
             let home = home::open(&config.folder)?;
-            let store = Store::open(&home::items_folder(&config.folder))?;
+            let store = Store::open_with(
+                &home::items_folder(&config.folder),
+                &config.cipher,
+                Default::default(),
+            )?;
             let log = home::log_folder(&config.folder);
             let groups = quorate_consensus::HostConfig {
+                cipher: config.cipher.clone(),
                 follower_delay: config.eventual_delay,
                 ..Default::default()
             };

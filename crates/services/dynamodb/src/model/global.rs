@@ -216,7 +216,7 @@ impl TableRecord {
     pub(crate) fn publish_settings(&mut self, before: &TableRecord, now: UnixMillis) {
         let settings = Settings::of(self);
         if let Some(global) = &mut self.global
-            && settings != Settings::of(before)
+            && settings.clone().shared() != Settings::of(before).shared()
         {
             (global.edition, global.settings) =
                 (global.edition.next(global.group.own, now), settings);

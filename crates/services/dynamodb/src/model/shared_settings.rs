@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Arn, RegionName, UnixMillis};
 
 use crate::model::{
-    AttributeDefinition, GlobalIndex, IndexFill, IndexNumber, IndexStatus, StreamView, TableClass,
-    TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
+    AttributeDefinition, Billing, GlobalIndex, IndexFill, IndexNumber, IndexStatus, StreamView,
+    TableClass, TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
 };
 
 /// What is always the same.
@@ -63,10 +63,30 @@ impl Settings {
         }
     }
 
+    /// The settings that other regions follow. Scaling here must not undo a change that was made there at the same time.
+    pub(super) fn shared(mut self) -> Settings {
+        let all = self
+            .indexes
+            .iter_mut()
+            .map(|index| &mut index.throughput)
+            .chain([&mut self.throughput]);
+        all.filter(|throughput| throughput.write > 0)
+            .for_each(|throughput| {
+                *throughput = Throughput {
+                    write: 1,
+                    ..Throughput::default()
+                }
+            });
+        self
+    }
+
     /// Makes the table follow, as far as its state allows. The next call does the rest.
     pub(super) fn apply(&self, table: &mut TableRecord, region: &RegionName, now: UnixMillis) {
         self.apply_indexes(table);
         share_throughput(&self.throughput, &mut table.throughput);
+        if table.billing == Billing::Provisioned && self.throughput.write == 0 {
+            (table.billing, table.on_demand_since) = (Billing::PayPerRequest, Some(now));
+        }
         let switch = match (&self.ttl_attribute, table.expiry_asked()) {
             (Some(wanted), has) if has != Some(wanted) => {
                 Some((wanted.clone(), TtlStatus::Enabling))
@@ -157,7 +177,11 @@ impl Settings {
     }
 }
 
+/// Provisioned units are each replica's own: its region's auto scaling sets them.
 fn share_throughput(from: &Throughput, to: &mut Throughput) {
+    if from.write > 0 && to.write > 0 {
+        return;
+    }
     *to = Throughput {
         on_demand_read_max: to.on_demand_read_max,
         ..from.clone()
@@ -166,6 +190,9 @@ fn share_throughput(from: &Throughput, to: &mut Throughput) {
 
 impl Reads {
     fn apply(self, throughput: &mut Throughput) {
+        if let Some(units) = self.provisioned.filter(|_| throughput.write > 0) {
+            throughput.read = units.max(1).unsigned_abs();
+        }
         if let Some(max) = self.on_demand_max {
             throughput.on_demand_read_max = u64::try_from(max).ok();
         }

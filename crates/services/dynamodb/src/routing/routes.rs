@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use quorate_base::{NodeId, Revision};
 use quorate_control::{CatalogError, Mirror, NodeRecord, Stored, View};
+use quorate_wire::access::{Policy, PolicyKind};
 
 use crate::model::{HashRange, IndexNumber, PartitionNumber, PartitionRecord, TableRecord};
 
@@ -74,10 +75,21 @@ impl PartitionRoute {
 pub struct TableRoute {
     /// The table as it was asked for.
     pub table: Arc<Stored<TableRecord>>,
+    policy: OnceLock<Arc<Policy>>,
     partitions: BTreeMap<IndexNumber, Vec<Arc<PartitionRoute>>>,
 }
 
 impl TableRoute {
+    /// The table's resource policy, parsed at its first use.
+    pub(crate) fn policy(&self) -> Option<Arc<Policy>> {
+        let text = self.table.record.resource_policy.as_ref()?;
+        Some(
+            self.policy
+                .get_or_init(|| Arc::new(Policy::stored(text, PolicyKind::Resource)))
+                .clone(),
+        )
+    }
+
     /// The partition of the table, or of one of its global indexes, that has this hash position.
     #[must_use]
     pub fn at(&self, index: IndexNumber, position: u64) -> Option<&Arc<PartitionRoute>> {
@@ -220,6 +232,7 @@ fn build(mirrors: &Mirrors, old: &Snapshot, nodes_changed: bool, revision: Revis
             }
             let route = TableRoute {
                 table: stored.clone(),
+                policy: OnceLock::new(),
                 partitions,
             };
             (stored.id.clone(), Arc::new(route))

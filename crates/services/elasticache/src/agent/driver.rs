@@ -1,12 +1,15 @@
 //! The driver of one member: looks, asks what is next, does it, until the member is gone.
 
-use quorate_control::{CatalogError, Driven, Progress};
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Driven, Progress, Txn};
 use quorate_engines::EngineError;
+use quorate_folders::SealError;
 
 use crate::agent::failing::in_short;
 use crate::agent::member::Member;
 use crate::agent::restore::RestoreError;
 use crate::decide::member::{MemberStep, decide_member};
+use crate::events;
 use crate::model::EngineState;
 
 /// Why a step was not done. It is tried again.
@@ -26,10 +29,20 @@ pub(crate) enum StepError {
     Host(String),
 }
 
+impl From<SealError> for StepError {
+    fn from(error: SealError) -> StepError {
+        match error {
+            SealError::Catalog(error) => error.into(),
+            SealError::Folder(error) => error.into(),
+        }
+    }
+}
+
 impl Driven for Member {
     type Error = StepError;
 
     async fn look(&mut self) -> Result<Progress, StepError> {
+        self.folder_seal.unlock().await?;
         let ended = self.notice_exit();
         let Some(cache) = self.host.cache_of(&self.id)? else {
             return self.leave_when_gone().await;
@@ -44,6 +57,19 @@ impl Driven for Member {
         };
         if let Some(why) = ended {
             self.note_failure(&cache, &record, why).await?;
+        }
+        if cache.record.settings.is_encrypted_at_rest() {
+            let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
+            let event = |text: &str| {
+                events::tell(
+                    Txn::new(),
+                    UnixMillis::now(),
+                    &cache.id,
+                    &cache.record,
+                    text,
+                )
+            };
+            self.folder_seal.keep(&name, event).await?;
         }
         if self.cannot_restore(&cache.record, &shard, &record) {
             return Ok(Progress::Waiting);

@@ -11,6 +11,7 @@ use quorate_engines::{EngineProcess, ExitKind};
 
 use crate::agent::front::OpenFront;
 use crate::agent::in_sync::SyncNotes;
+use crate::agent::memory::MemoryNotes;
 use crate::catalogue::Directive;
 use crate::decide::whole::{becomes_whole, may_be_promoted};
 use crate::model::Durability;
@@ -31,7 +32,7 @@ pub(crate) enum Server {
     /// Redis or Valkey.
     Redis(Box<RunningRedis>),
     /// Memcached.
-    Memcached(RunningMemcached),
+    Memcached(Box<RunningMemcached>),
 }
 
 /// A running engine and what it was given.
@@ -46,6 +47,7 @@ pub(crate) struct Engine {
     /// The durability that it was started with.
     pub(crate) durable: Option<Durability>,
     pub(crate) sync: SyncNotes,
+    pub(crate) memory: MemoryNotes,
     pub(crate) started: u32,
     /// The directives that it was started with, and those that it was last given.
     pub(crate) started_with: Vec<Directive>,

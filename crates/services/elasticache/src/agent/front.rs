@@ -3,9 +3,10 @@
 //! A front stays until its engine ends: taking it away would cut the clients off.
 
 use std::io;
+use std::sync::Arc;
 
 use quorate_cache_front::memcached::Nodes;
-use quorate_cache_front::{Front, Policy, Protocol, Tls};
+use quorate_cache_front::{Front, Policy, Protocol, Serverless, Tls};
 use quorate_control::{Endpoint, Stored};
 use quorate_engines::EngineError;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisTls};
@@ -14,6 +15,7 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::logins::FrontLogins;
 use crate::agent::member::Member;
+use crate::agent::serverless::Settling;
 use crate::decide::endpoints::main_endpoint_id;
 use crate::model::{Cache, CacheKind, Durability, Transit};
 
@@ -21,6 +23,7 @@ use crate::model::{Cache, CacheKind, Durability, Transit};
 pub(crate) struct OpenFront {
     pub(crate) front: Front,
     pub(crate) terms: Terms,
+    pub(crate) settling: Option<Settling>,
 }
 
 /// The catalog's facts that a front's policy is made from.
@@ -29,6 +32,7 @@ pub(crate) struct Terms {
     pub(crate) transit: Transit,
     logins: FrontLogins,
     nodes: Option<Nodes>,
+    serverless: Option<Serverless>,
 }
 
 /// Whether a cache's members connect to each other with TLS.
@@ -44,6 +48,7 @@ impl Member {
     pub(crate) fn needs_front(&self, cache: &Cache) -> Result<bool, StepError> {
         let settings = &cache.settings;
         Ok(settings.transit() == Transit::Preferred
+            || settings.is_serverless()
             || settings.durable() == Some(Durability::Sync)
             || (settings.transit_encryption && cache.kind == CacheKind::Memcached)
             || !FrontLogins::of(self.host.catalog.view(), cache)?.is_empty())
@@ -118,7 +123,11 @@ impl Member {
                 io::ErrorKind::AddrInUse => EngineError::PortInUse { address },
                 _ => EngineError::io(format!("listen on {address}"))(e),
             })?;
-        engine.front = Some(OpenFront { front, terms });
+        engine.front = Some(OpenFront {
+            front,
+            terms,
+            settling: None,
+        });
         engine.sync.forget_duty();
         Ok(())
     }
@@ -130,6 +139,7 @@ impl Member {
         Ok(Terms {
             transit: cache.record.settings.transit(),
             logins: FrontLogins::of(view, &cache.record)?,
+            serverless: self.serverless_terms(&cache.record, cluster.as_ref()),
             nodes: cluster.map(|cluster| Nodes {
                 version: cluster.version,
                 addresses: cluster.nodes,
@@ -148,6 +158,7 @@ impl Member {
             tls: tls.transpose()?,
             logins: logins.map(|logins| logins.into_check(&self.host, cache)),
             nodes: terms.nodes.clone(),
+            serverless: terms.serverless.clone().map(Arc::new),
         })
     }
 }

@@ -17,11 +17,13 @@ use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisHost};
 use quorate_engines::{
     EngineAccount, EngineError, MemcachedInstall, RedisFlavour, RedisInstall, TlsPem,
 };
+use quorate_metrics::Recorder;
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Caller;
-use quorate_wire::sigv4::SecretOf;
+use quorate_wire::sigv4::token::LoginCheck;
 
 use crate::agent::driver::StepError;
+use crate::agent::memory::host_memory;
 use crate::decide::cluster::bus_port;
 use crate::model::{Cache, Engine, EngineVersion, Host, WATCH_KEY, WatchReport, Watched};
 
@@ -73,7 +75,8 @@ pub struct AgentHost {
     /// Asks other nodes whether they are there. Without it a silent engine counts as gone.
     pub(crate) caller: Option<Arc<Caller>>,
     /// The access keys that sign IAM tokens. Without them no token is valid.
-    pub(crate) secret_of: SecretOf,
+    pub(crate) login_check: LoginCheck,
+    pub(crate) recorder: Recorder,
     issuer: EngineIssuer,
     guard: GuardProgram,
     /// Which may become more while the node runs.
@@ -101,14 +104,21 @@ impl AgentHost {
             lease,
             account,
             archive: None,
+            recorder: Recorder::default(),
             caller: None,
-            secret_of: Arc::new(|_| None),
+            login_check: Arc::new(|_, _, _| Err(String::from("This node has no access keys."))),
             issuer,
             guard: GuardProgram::own(),
             installs: RwLock::new(Arc::new(installs)),
             elected: Mutex::default(),
             turns: watch::Sender::default(),
         }
+    }
+
+    /// With a recorder whose samples are kept.
+    #[must_use]
+    pub fn with_recorder(self, recorder: Recorder) -> AgentHost {
+        AgentHost { recorder, ..self }
     }
 
     /// The same with an archive: without one, snapshots fail and say so.
@@ -126,8 +136,11 @@ impl AgentHost {
 
     /// The same with the access keys that sign IAM tokens.
     #[must_use]
-    pub fn with_access_keys(self, secret_of: SecretOf) -> AgentHost {
-        AgentHost { secret_of, ..self }
+    pub fn with_access_keys(self, login_check: LoginCheck) -> AgentHost {
+        AgentHost {
+            login_check,
+            ..self
+        }
     }
 
     /// A client of another member of the cache. It connects later.
@@ -301,11 +314,14 @@ impl AgentHost {
             engine: Engine::Memcached,
             version: i.version.clone(),
         });
+        let memory = host_memory()
+            .inspect_err(|error| tracing::warn!(%error, "this host's memory is unknown"));
         let host = Host {
             engines: redis.chain(memcached).collect(),
             sentinel: !installs.redis.is_empty(),
             hides_config: true,
             has_fronts: true,
+            memory_bytes: memory.ok().map(|memory| memory.total_bytes),
         };
         let txn = Txn::new().put(self.config.node.as_str(), &host);
         self.catalog.commit(txn).await.map(|_| ())

@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
-use quorate_base::UnixMillis;
 use quorate_cache_front::{Login, Logins};
 use quorate_control::{CatalogError, Stored, View};
-use quorate_wire::sigv4::Verifier;
-use quorate_wire::sigv4::token::{ELASTICACHE, Expected, check};
+use quorate_wire::access::Need;
+use quorate_wire::sigv4::token::{ELASTICACHE, Expected};
 
 use crate::agent::host::AgentHost;
 use crate::agent::wanted;
-use crate::model::{Auth, Cache, TokenHash};
+use crate::model::{Auth, Cache, Tag, TokenHash, User};
 
 /// As at AWS, a connection ends so long after its last login with an IAM token.
 const IAM_LOGIN_LASTS: Duration = Duration::from_secs(12 * 3_600);
@@ -52,7 +51,12 @@ impl FrontLogins {
     pub(crate) fn into_check(self, host: &AgentHost, cache: &Stored<Cache>) -> Logins {
         let (id, inner) = ([cache.id.clone()], cache.record.inner_password.clone());
         let region = host.config.node.zone().region();
-        let (secret_of, verifier) = (host.secret_of.clone(), Verifier::default());
+        let (check, view) = (host.login_check.clone(), host.catalog.view().clone());
+        let kind = if cache.record.settings.is_serverless() {
+            "serverlesscache"
+        } else {
+            "replicationgroup"
+        };
         Arc::new(move |user, password, has_tls| {
             let Some(user) = user else {
                 return self.as_default_user(password);
@@ -65,7 +69,15 @@ impl FrontLogins {
                 authorities: &id,
             };
             let token = String::from_utf8_lossy(password);
-            let checked = check(&verifier, &token, &expected, UnixMillis::now(), &*secret_of);
+            let checked = check(&token, &expected, &|account| {
+                // The name of a user that logs in by IAM is its id.
+                let (cache, user) = (&id[0], &user.to_ascii_lowercase());
+                let arn = |kind, id| format!("arn:aws:elasticache:{region}:{account}:{kind}:{id}");
+                vec![
+                    connect(arn(kind, cache), view.read(cache), |it: Cache| it.tags),
+                    connect(arn("user", user), view.read(user), |it: User| it.tags),
+                ]
+            });
             let is_valid = has_tls && checked.is_ok();
             if !is_valid {
                 tracing::info!(cache = %id[0], %user, has_tls, ?checked, "a token was refused");
@@ -90,6 +102,22 @@ impl FrontLogins {
             password: String::from_utf8_lossy(token).into_owned(),
             lasts: None,
         })
+    }
+}
+
+fn connect<R>(
+    arn: String,
+    read: Result<Option<Stored<R>>, CatalogError>,
+    tags: fn(R) -> Vec<Tag>,
+) -> Need {
+    let need = Need::new("elasticache:Connect", arn);
+    match read {
+        Ok(Some(stored)) => need.resource_tags(
+            tags(stored.record)
+                .into_iter()
+                .map(|tag| (tag.key, tag.value)),
+        ),
+        _ => need.with_unknown_keys(),
     }
 }
 

@@ -11,6 +11,7 @@ use quorate_base::Epoch;
 use quorate_control::{Progress, Stored};
 use quorate_engines::redis::RedisPaths;
 use quorate_engines::{EngineError, ExitKind};
+use quorate_folders::FolderSeal;
 
 use crate::agent::cluster::ClusterNotes;
 use crate::agent::death::Vigil;
@@ -20,6 +21,7 @@ use crate::agent::failing::{Failing, early_end, in_short};
 use crate::agent::host::AgentHost;
 use crate::agent::look::MemberId;
 use crate::agent::marker::Marker;
+use crate::agent::metrics::Measured;
 use crate::agent::snapshot::Taking;
 use crate::decide::cluster::{successor_of, wait_to_start};
 use crate::decide::member::{EngineFacts, MemberFacts, MemberStep};
@@ -36,6 +38,7 @@ pub(crate) struct Member {
     pub(crate) id: MemberId,
     pub(crate) engine: Option<Engine>,
     pub(crate) root: PathBuf,
+    pub(crate) folder_seal: FolderSeal,
     /// The snapshot that is being taken of it.
     pub(crate) taking: Option<Taking>,
     /// How often it could not begin with the data of a snapshot.
@@ -57,6 +60,7 @@ pub(crate) struct Member {
     pub(crate) told: Option<MemberReport>,
     pub(crate) cluster: ClusterNotes,
     pub(crate) vigil: Vigil,
+    pub(crate) measured: Measured,
     /// Rings when a Sentinel of this node names another primary.
     pub(crate) turns: watch::Receiver<()>,
 }
@@ -65,8 +69,10 @@ impl Member {
     pub(crate) fn new(host: Arc<AgentHost>, id: MemberId) -> Member {
         let root = host.config.folder.join(id.folder());
         Member {
+            folder_seal: FolderSeal::new(&host.catalog, &host.lease, &host.config.node, &root),
             turns: host.turns.subscribe(),
             vigil: Vigil::default(),
+            measured: Measured::default(),
             host,
             id,
             engine: None,

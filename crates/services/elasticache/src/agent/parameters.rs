@@ -53,6 +53,7 @@ impl Member {
             digest: settings_digest(&set),
             pending_reboot,
             front,
+            generation: cache.settings.serverless.as_ref().map(|it| it.generation),
             has_failed: !set.is_empty() && (!refused.is_empty() || accounts_refused.is_some()),
             without_effect: wanted::without_effect(cache, &set),
             users: if accounts_refused.is_some() {

@@ -13,8 +13,7 @@ use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::decide::snapshot::decide_source;
 use crate::model::{
-    Cache, CacheKind, Desired, EngineState, Member as MemberRecord, MemberState, Shard, Snapshot,
-    Status,
+    Cache, Desired, EngineState, Member as MemberRecord, MemberState, Shard, Snapshot, Status,
 };
 
 /// Attempts before a cache that was to begin with a snapshot has failed.
@@ -59,7 +58,7 @@ pub(crate) fn begins_with<'a>(
     member: &MemberRecord,
     leads: bool,
 ) -> Option<&'a str> {
-    let first = leads && member.state == MemberState::Placed && cache.kind != CacheKind::Memcached;
+    let first = leads && member.state == MemberState::Placed && cache.has_snapshots();
     cache.restore_from.as_deref().filter(|_| first)
 }
 

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
+use crate::agent::{engine, memcached};
 use crate::model::{Cache, CacheKind, Desired, Order, Shard, Snapshot, SnapshotStatus};
 
 /// How long saves may take: one that is under way, and ours.
@@ -137,6 +138,15 @@ impl Member {
         let client = RedisClient::new(paths.socket(), AGENT_ACCOUNT, &cache.inner_password)?;
         let server = Server {
             client,
+            memcached: self
+                .engine
+                .as_ref()
+                .and_then(|engine| match &engine.server {
+                    engine::Server::Memcached(server) => {
+                        Some(memcached::socket_of(server).to_owned())
+                    }
+                    engine::Server::Redis(_) => None,
+                }),
             leads: shard.primary == Some(self.id.member),
             rdb: paths.rdb(),
             link: self.root.join("snapshot.rdb"),
@@ -208,6 +218,8 @@ impl Member {
 /// A server whose data is saved.
 struct Server {
     client: RedisClient,
+    /// The socket of a Memcached, whose items are read one by one.
+    memcached: Option<PathBuf>,
     /// Whether it is the primary, by the record.
     leads: bool,
     rdb: PathBuf,
@@ -244,6 +256,11 @@ impl Server {
 
     /// Has the server save, and returns once a file that it began after that has its second name.
     async fn save(&self) -> Result<(), TakeError> {
+        if let Some(socket) = &self.memcached {
+            return memcached::save(socket, &self.link)
+                .await
+                .map_err(io_error("save the items"));
+        }
         let (run_id, before) = self.begin().await?;
         let mut idle_since = Instant::now();
         loop {

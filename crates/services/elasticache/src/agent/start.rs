@@ -19,8 +19,9 @@ use crate::agent::front::inner_tls;
 use crate::agent::in_sync::SyncNotes;
 use crate::agent::marker::Marker;
 use crate::agent::member::Member;
+use crate::agent::memory::MemoryNotes;
 use crate::agent::restore::begins_with;
-use crate::agent::wanted;
+use crate::agent::{memcached, wanted};
 use crate::catalogue::Directive;
 use crate::decide::cluster::bus_port;
 use crate::decide::whole::starts_whole;
@@ -51,21 +52,14 @@ impl Member {
         let durable = cache.record.settings.durable();
         // A crash takes nothing from an engine with an append-only file.
         self.note_end(is_whole && durable.is_some(), has_epoch)?;
-        let leads = primary.is_none() && shard.primary == Some(self.id.member);
+        let leads = primary.is_none() && shard.writer() == Some(self.id.member);
         let restores = begins_with(&cache.record, record, leads);
         if let Some(name) = restores
             && !self.restore(cache, name).await?
         {
             return Ok(());
         }
-        let extras = RedisExtras {
-            is_fronted: self.needs_front(&cache.record)?,
-            log_sync: durable.map(|durability| match durability {
-                Durability::Sync => LogSync::Always,
-                _ => LogSync::EverySecond,
-            }),
-            module: None,
-        };
+        let extras = self.extras(&cache.record)?;
         let is_fronted = extras.is_fronted;
         let started = self
             .start_with(&cache.record, listen, &directives, primary, extras)
@@ -77,6 +71,7 @@ impl Member {
                 tls: inner_tls(&cache.record),
                 durable,
                 sync: SyncNotes::default(),
+                memory: MemoryNotes::default(),
                 started: record.restarts,
                 started_with: directives.clone(),
                 directives,
@@ -115,6 +110,17 @@ impl Member {
         }
         self.tell_refused(cache).await?;
         self.note_started(cache, listen, record.restarts).await
+    }
+
+    fn extras(&self, cache: &Cache) -> Result<RedisExtras, StepError> {
+        Ok(RedisExtras {
+            is_fronted: self.needs_front(cache)?,
+            log_sync: cache.settings.durable().map(|durability| match durability {
+                Durability::Sync => LogSync::Always,
+                _ => LogSync::EverySecond,
+            }),
+            module: None,
+        })
     }
 
     /// Keeps an engine that has started, and opens its front. Ends it again if that fails.
@@ -210,6 +216,7 @@ impl Member {
 
     /// Makes the folder; says where the engine listens, for the life of the member.
     fn settle(&self, record: &MemberRecord, cluster_mode: bool) -> Result<SocketAddr, StepError> {
+        self.folder_seal.make()?;
         self.paths()?.prepare(&self.host.account)?;
         let port = match Marker::read(&self.root)? {
             Some(marker) if marker.incarnation == record.incarnation => marker.port,
@@ -302,9 +309,17 @@ impl Member {
             is_fronted,
         };
         let server = MemcachedServer::new(host, &self.root)?;
-        Ok(Server::Memcached(
-            server.start(&config, START_TIMEOUT).await?,
-        ))
+        let running = server.start(&config, START_TIMEOUT).await?;
+        // A restore has laid the file down. Unlike Redis, Memcached does not read it by itself.
+        let items = self.paths()?.rdb();
+        if cache.restore_from.is_some()
+            && items.exists()
+            && let Err(error) = memcached::load(memcached::socket_of(&running), &items).await
+        {
+            running.process().kill().await;
+            return Err(EngineError::io("load the snapshot's items")(error).into());
+        }
+        Ok(Server::Memcached(Box::new(running)))
     }
 
     /// Writes where the engine listens and that it runs, when the record has it otherwise.

@@ -62,6 +62,8 @@ impl Member {
             self.hand_over(cache, shard).await?;
         }
         self.take_snapshot(cache, shard).await?;
+        self.share_budget(&cache.record, shard)?;
+        self.tend_memory(cache, shard).await?;
         let detail = self.apply(cache, record).await?;
         let state = match self.engine.as_ref().and_then(|e| e.info.as_ref()) {
             _ if joins => EngineState::Starting,
@@ -69,6 +71,7 @@ impl Member {
             _ => EngineState::Leading,
         };
         self.tell(shard, state, detail);
+        self.report_metrics(cache, shard).await;
         Ok(Progress::Steady)
     }
 

@@ -8,7 +8,7 @@ use quorate_engines::redis::{Accounts, ClientUser};
 
 use crate::agent::logins::{digest, iam_password};
 use crate::catalogue::{Directive, effective_parameters, find_node_type};
-use crate::catalogue::{blocked_commands, parameters_without_effect};
+use crate::catalogue::{blocked_commands, parameters_without_effect, serverless_parameters};
 use crate::model::{Auth, Cache, EngineVersion, ParameterGroup, TokenHash, User, UserGroup};
 
 /// The rights of the user `default` where no others are set.
@@ -25,6 +25,9 @@ pub(crate) fn group_settings(
 
 /// The directives of a cache whose parameter group has these settings.
 pub(crate) fn directives(cache: &Cache, set: &BTreeMap<String, String>) -> Vec<Directive> {
+    if cache.settings.is_serverless() {
+        return serverless_parameters(&engine_of(cache));
+    }
     let node_type = find_node_type(&cache.settings.node_type);
     node_type.map_or_else(Vec::new, |node_type| {
         effective_parameters(

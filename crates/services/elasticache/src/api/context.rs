@@ -7,6 +7,7 @@ use quorate_wire::query::Params;
 
 use crate::api::region::ElastiCacheRegion;
 use crate::api::{ElastiCacheError, Kind, Result};
+use crate::model::Settings;
 
 /// One request to one region.
 #[derive(Clone)]
@@ -79,6 +80,22 @@ impl Context<'_> {
         let shared = region.endpoint_address;
         let chosen = region.endpoint_host.choose(at, self.called);
         chosen.unwrap_or_else(|| region.ports.host(&region.name, endpoint, at, shared))
+    }
+
+    /// Checks the key of a new cache or snapshot, and gives it the name to store.
+    pub(crate) fn bind_key(&self, settings: &mut Settings) -> Result<()> {
+        if let Some(key) = &mut settings.kms_key {
+            *key = quorate_kms::bind(self.catalog().view(), key)?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a cache or a snapshot whose key is locked.
+    pub(crate) fn require_key(&self, settings: &Settings) -> Result<()> {
+        Ok(quorate_kms::require_usable(
+            self.catalog().view(),
+            settings.kms_key.as_deref(),
+        )?)
     }
 
     /// The request, for tables of members.

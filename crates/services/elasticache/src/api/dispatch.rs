@@ -3,7 +3,7 @@
 use crate::api::members::TABLES;
 use crate::api::{
     Context, ElastiCacheError, Reply, cache_cluster, engines, event, node_type, parameter_group,
-    replication_group, snapshot, subnet_group, tags, user,
+    replication_group, serverless, snapshot, subnet_group, tags, user,
 };
 
 /// Carries out one action.
@@ -27,6 +27,16 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "RebootCacheCluster" => cache_cluster::reboot(context).await,
         "DeleteCacheCluster" => cache_cluster::delete(context).await,
         "ListAllowedNodeTypeModifications" => node_type::list_allowed(context).await,
+
+        "CreateServerlessCache" => serverless::create(context).await,
+        "DescribeServerlessCaches" => serverless::describe(context).await,
+        "ModifyServerlessCache" => serverless::modify(context).await,
+        "DeleteServerlessCache" => serverless::delete(context).await,
+        "CreateServerlessCacheSnapshot" => serverless::create_snapshot(context).await,
+        "DescribeServerlessCacheSnapshots" => serverless::describe_snapshots(context).await,
+        "CopyServerlessCacheSnapshot" => serverless::copy_snapshot(context).await,
+        "ExportServerlessCacheSnapshot" => serverless::export_snapshot(context).await,
+        "DeleteServerlessCacheSnapshot" => serverless::delete_snapshot(context).await,
 
         "CreateCacheParameterGroup" => parameter_group::create(context).await,
         "DescribeCacheParameterGroups" => parameter_group::describe_groups(context).await,

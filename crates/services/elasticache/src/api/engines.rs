@@ -12,6 +12,7 @@ use crate::catalogue::{
     AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, reads_data_of,
     stands_for, version_asked, version_key,
 };
+use crate::decide::memory::capacity_of;
 use crate::model::{Engine, Host, Settings};
 
 /// Sentinels agree by a majority of three, or by both of two.
@@ -31,6 +32,8 @@ pub(crate) struct Engines {
     /// Whether no host has a program that does not know how.
     all_hide_config: bool,
     all_have_fronts: bool,
+    /// The memory of each host, where it reports that.
+    memory_bytes: Vec<Option<u64>>,
     takes_nearest: bool,
 }
 
@@ -43,6 +46,7 @@ impl Engines {
             sentinel_zones: BTreeSet::new(),
             all_hide_config: true,
             all_have_fronts: true,
+            memory_bytes: hosts.iter().map(|host| host.record.memory_bytes).collect(),
             takes_nearest: context.region.nearest_versions,
         };
         for host in hosts {
@@ -133,7 +137,7 @@ impl Engines {
         let offered: Vec<&str> = self.versions(engine).collect();
         if offered.is_empty() {
             return Err(ElastiCacheError::InsufficientCapacity(format!(
-                "No host of region {} has {engine}. Install the package {} and restart the zones.",
+                "No host of region {} has {engine}. Add it with `quorate engine add`, or install the package {} and restart the zones.",
                 context.region.name,
                 package(engine)
             )));
@@ -197,7 +201,7 @@ impl Engines {
         match zones.iter().find(|zone| !able.contains(zone)) {
             None => Ok(()),
             Some(zone) => Err(ElastiCacheError::InsufficientCapacity(format!(
-                "No host of zone {zone} has {engine} {version}. Install the package {} there, or choose another zone.",
+                "No host of zone {zone} has {engine} {version}. Add it there with `quorate engine add`, install the package {}, or choose another zone.",
                 package(engine)
             ))),
         }
@@ -226,6 +230,14 @@ impl Engines {
         )))
     }
 
+    /// The bytes that a serverless cache can hold wherever its members are placed. Refuses while a node would lose its settings.
+    pub(crate) fn serverless_capacity(&self) -> Result<u64> {
+        let smallest = self.memory_bytes.iter().min().copied().flatten();
+        smallest.map(capacity_of).ok_or_else(|| ElastiCacheError::InvalidCombination(String::from(
+"A node of this region runs an earlier version of Quorate that does not support serverless caches. Upgrade all nodes first.",
+)))
+    }
+
     /// Whether a new cache can hide CONFIG: a Sentinel that does not know of it could not fail the cache over.
     pub(crate) fn hide_config(&self, context: &Context<'_>) -> bool {
         self.has_reported(context) && self.all_hide_config
@@ -239,7 +251,8 @@ impl Engines {
 
 /// Refuses to give a cache's data to an engine that cannot read it.
 pub(crate) fn check_reads(engine: Engine, version: &str, from: &Settings) -> Result<()> {
-    if reads_data_of((engine, version), (from.engine, &from.engine_version)) {
+    let is_related = (engine == Engine::Memcached) == (from.engine == Engine::Memcached);
+    if is_related && reads_data_of((engine, version), (from.engine, &from.engine_version)) {
         return Ok(());
     }
     Err(ElastiCacheError::InvalidCombination(format!(

@@ -6,6 +6,7 @@ use http::StatusCode;
 
 use quorate_base::RegionName;
 use quorate_control::{CatalogError, Contested};
+use quorate_kms::KeyError;
 use quorate_wire::error::{INTERNAL, InputError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
 use quorate_wire::query::QueryError;
@@ -28,6 +29,10 @@ pub enum Kind {
     User,
     /// A user group.
     UserGroup,
+    /// A serverless cache.
+    ServerlessCache,
+    /// A snapshot of one.
+    ServerlessSnapshot,
 }
 
 error_table! {
@@ -52,6 +57,7 @@ error_table! {
         DefaultUserRequired => bad("DefaultUserRequired"), "User group needs to contain a user with the user name default.";
         DuplicateUserName(why: String) => bad("DuplicateUserName"), "{why}";
         DefaultUserAssociated(why: String) => bad("DefaultUserAssociatedToUserGroup"), "{why}";
+        InvalidKey(why: String) => bad("InvalidKMSKeyFault"), "{why}";
         InvalidArn(name: String) => bad("InvalidARN"), "Invalid ARN: {name}";
         TagNotFound(name: String) => absent("TagNotFound"), "Tag with key {name} not found on the resource.";
         TagQuota => bad("TagQuotaPerResourceExceeded"), "A resource has at most 50 tags.";
@@ -91,6 +97,15 @@ impl From<CatalogError> for ElastiCacheError {
     }
 }
 
+impl From<KeyError> for ElastiCacheError {
+    fn from(error: KeyError) -> Self {
+        match error {
+            KeyError::Locked(_) => Self::InvalidKey(error.to_string()),
+            KeyError::Catalog(error) => Self::Catalog(error),
+        }
+    }
+}
+
 impl Contested for ElastiCacheError {
     fn is_conflict(&self) -> bool {
         matches!(self, Self::Catalog(e) if e.is_conflict())
@@ -106,6 +121,8 @@ fn not_found(kind: Kind, id: &str) -> String {
         Kind::Snapshot => format!("Snapshot {id} not found."),
         Kind::User => format!("User {id} not found."),
         Kind::UserGroup => format!("User Group {id} not found."),
+        Kind::ServerlessCache => format!("Serverless cache {id} not found."),
+        Kind::ServerlessSnapshot => format!("Serverless cache snapshot {id} not found."),
     }
 }
 
@@ -118,6 +135,8 @@ fn already_exists(kind: Kind, id: &str) -> String {
         Kind::Snapshot => format!("Snapshot with specified name {id} already exists."),
         Kind::User => format!("User {id} already exists."),
         Kind::UserGroup => format!("User Group {id} already exists."),
+        Kind::ServerlessCache => format!("A cache named {id} already exists."),
+        Kind::ServerlessSnapshot => format!("A snapshot named {id} already exists."),
     }
 }
 
@@ -130,6 +149,8 @@ fn not_found_code(kind: Kind) -> (StatusCode, &'static str) {
         Kind::Snapshot => absent("SnapshotNotFoundFault"),
         Kind::User => absent("UserNotFound"),
         Kind::UserGroup => absent("UserGroupNotFound"),
+        Kind::ServerlessCache => absent("ServerlessCacheNotFoundFault"),
+        Kind::ServerlessSnapshot => absent("ServerlessCacheSnapshotNotFoundFault"),
     }
 }
 
@@ -142,6 +163,8 @@ fn already_exists_code(kind: Kind) -> &'static str {
         Kind::Snapshot => "SnapshotAlreadyExistsFault",
         Kind::User => "UserAlreadyExists",
         Kind::UserGroup => "UserGroupAlreadyExists",
+        Kind::ServerlessCache => "ServerlessCacheAlreadyExistsFault",
+        Kind::ServerlessSnapshot => "ServerlessCacheSnapshotAlreadyExistsFault",
     }
 }
 
@@ -154,5 +177,7 @@ fn invalid_state_code(kind: Kind) -> &'static str {
         Kind::Snapshot => "InvalidSnapshotState",
         Kind::User => "InvalidUserState",
         Kind::UserGroup => "InvalidUserGroupState",
+        Kind::ServerlessCache => "InvalidServerlessCacheStateFault",
+        Kind::ServerlessSnapshot => "InvalidServerlessCacheSnapshotStateFault",
     }
 }

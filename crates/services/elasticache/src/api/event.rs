@@ -59,6 +59,7 @@ fn word(source: EventSource) -> &'static str {
         EventSource::CacheParameterGroup => "cache-parameter-group",
         EventSource::CacheSubnetGroup => "cache-subnet-group",
         EventSource::ReplicationGroup => "replication-group",
+        EventSource::ServerlessCache => "serverless-cache",
         EventSource::User => "user",
         EventSource::UserGroup => "user-group",
     }

@@ -51,12 +51,12 @@ const CACHES: &[Row] = &[
 #[rustfmt::skip]
 const GROUPS: &[Row] = &[
     acted("ApplyImmediately", "IH"),
-    flag("AtRestEncryptionEnabled", "C").recorded(),
+    flag("AtRestEncryptionEnabled", "C"),
     acted("AuthToken AutomaticFailoverEnabled ClusterMode Durability MultiAZEnabled TransitEncryptionEnabled TransitEncryptionMode", "CM"),
     acted("AuthTokenUpdateStrategy PrimaryClusterId RemoveUserGroups UserGroupIdsToAdd UserGroupIdsToRemove", "M"),
     recorded("DataTieringEnabled", "C"),
     refused("GlobalReplicationGroupId", "C", "global datastores are not offered, so leave it out"),
-    text("KmsKeyId", "C").recorded(),
+    text("KmsKeyId", "C"),
     acted("NewReplicaCount ReplicaConfiguration ReplicasToRemove", "I"),
     acted("NodeGroupConfiguration NumCacheClusters NumNodeGroups PreferredCacheClusterAZs ReplicasPerNodeGroup UserGroupIds", "C"),
     acted("NodeGroupCount NodeGroupsToRemove NodeGroupsToRetain ReshardingConfiguration", "H"),
@@ -67,7 +67,7 @@ const GROUPS: &[Row] = &[
     text("ReplicationGroupDescription", "CM").shown_as("Description"),
     acted("ReplicationGroupId", "*"),
     refused("RetainPrimaryCluster", "D", "take a snapshot with FinalSnapshotIdentifier instead"),
-    refused("ServerlessCacheSnapshotName", "C", "name a snapshot of this region in SnapshotName"),
+    acted("ServerlessCacheSnapshotName", "C"),
     text("SnapshottingClusterId", "M").hidden(),
 ];
 
@@ -86,7 +86,7 @@ const CLUSTERS: &[Row] = &[
 
 /// The tables of all resources.
 #[rustfmt::skip]
-pub static TABLES: [Table; 7] = [
+pub static TABLES: [Table; 9] = [
     Table::new("replication groups", &[
         ('C', "CreateReplicationGroup"), ('M', "ModifyReplicationGroup"), ('D', "DeleteReplicationGroup"), ('L', "DescribeReplicationGroups"),
         ('I', "IncreaseReplicaCount"), ('I', "DecreaseReplicaCount"), ('H', "ModifyReplicationGroupShardConfiguration"), ('F', "TestFailover"),
@@ -97,8 +97,30 @@ pub static TABLES: [Table; 7] = [
     Table::new("snapshots of caches", &[('C', "CreateSnapshot"), ('L', "DescribeSnapshots"), ('Y', "CopySnapshot"), ('D', "DeleteSnapshot")], &[&[
         acted("SnapshotName", "CLD"), acted("CacheClusterId ReplicationGroupId", "CL"), acted("Tags", "CY"),
         acted("SourceSnapshotName TargetSnapshotName", "Y"), acted("ShowNodeGroupConfig SnapshotSource", "L"), acted(PAGE, "L"),
-        text("KmsKeyId", "CY").recorded(),
+        text("KmsKeyId", "CY"),
         refused("TargetBucket", "Y", "snapshots are in the region's archive, so leave it out"),
+    ]]),
+    Table::new("serverless caches", &[
+        ('C', "CreateServerlessCache"), ('M', "ModifyServerlessCache"), ('D', "DeleteServerlessCache"), ('L', "DescribeServerlessCaches"),
+    ], &[&[
+        acted("ServerlessCacheName", "*"), acted("MaxResults NextToken", "L"), acted("FinalSnapshotName", "D"), acted("RemoveUserGroup", "M"),
+        acted("CacheUsageLimits DailySnapshotTime Description Engine MajorEngineVersion UserGroupId", "CM"),
+        acted("SnapshotArnsToRestore Tags", "C"),
+        only("ConnectionType", "C", &["vpc"], "the gateway's address decides who reaches an endpoint").shown(),
+        refused("Integrations", "C", "integrations are not offered, so leave it out"),
+        text("KmsKeyId", "C"),
+        only("NetworkType", "C", &["ipv4"], "endpoints have IPv4 addresses").shown(),
+        list("SecurityGroupIds", "CM", "SecurityGroupId").recorded(),
+        number("SnapshotRetentionLimit", "CM", 0, 35).or("0"),
+        list("SubnetIds", "C", "SubnetId").recorded(),
+    ]]),
+    Table::new("snapshots of serverless caches", &[
+        ('C', "CreateServerlessCacheSnapshot"), ('L', "DescribeServerlessCacheSnapshots"), ('Y', "CopyServerlessCacheSnapshot"),
+        ('X', "ExportServerlessCacheSnapshot"), ('D', "DeleteServerlessCacheSnapshot"),
+    ], &[&[
+        acted("ServerlessCacheSnapshotName", "CLXD"), acted("ServerlessCacheName", "CL"), acted("Tags", "CY"), acted("S3BucketName", "X"),
+        acted("SourceServerlessCacheSnapshotName TargetServerlessCacheSnapshotName", "Y"), acted("MaxResults NextToken SnapshotType", "L"),
+        text("KmsKeyId", "CY"),
     ]]),
     Table::new("cache parameter groups", &[
         ('C', "CreateCacheParameterGroup"), ('L', "DescribeCacheParameterGroups"), ('P', "DescribeCacheParameters"), ('M', "ModifyCacheParameterGroup"),
@@ -133,6 +155,10 @@ pub static TABLES: [Table; 7] = [
 
 /// The table of snapshots.
 pub(crate) static SNAPSHOTS: &Table = &TABLES[2];
+/// The table of serverless caches.
+pub static SERVERLESS: &Table = &TABLES[3];
+/// The table of their snapshots.
+pub(crate) static SERVERLESS_SNAPSHOTS: &Table = &TABLES[4];
 
 holder!(Settings as it {
     "AtRestEncryptionEnabled" => it.at_rest_encryption,

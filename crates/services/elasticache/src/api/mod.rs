@@ -16,6 +16,8 @@ mod node_type;
 mod parameter_group;
 mod region;
 mod replication_group;
+mod rights;
+mod serverless;
 mod service;
 mod snapshot;
 mod subnet_group;

@@ -2,11 +2,13 @@
 
 use http::StatusCode;
 use quorate_base::RegionName;
+use quorate_kms::Via;
+use quorate_wire::access::{Depth, Need};
 use quorate_wire::query_service::{Asked, QueryApi, QueryService};
 
 use crate::api::dispatch::dispatch;
 use crate::api::region::ElastiCacheRegion;
-use crate::api::{Context, ElastiCacheError, Reply};
+use crate::api::{Context, ElastiCacheError, Reply, rights};
 
 /// ElastiCache, in all regions that a gateway serves.
 pub type ElastiCacheService = QueryService<ElastiCacheApi>;
@@ -25,17 +27,39 @@ impl QueryApi for ElastiCacheApi {
     }
 
     async fn perform(asked: Asked<'_, ElastiCacheRegion>) -> Reply {
-        let context = Context {
-            region: asked.region,
-            account: asked.account,
-            called: asked.host,
-            action: asked.action,
-            params: asked.params,
+        dispatch(asked.action, &context(asked)).await
+    }
+
+    async fn needs(
+        asked: Asked<'_, ElastiCacheRegion>,
+        depth: Depth,
+    ) -> Result<Vec<Need>, ElastiCacheError> {
+        let context = context(asked);
+        let mut needs = rights::needs(&context, depth).await?;
+        // An action without a rule keeps having none.
+        let key = context
+            .params
+            .text("KmsKeyId")
+            .filter(|_| !needs.is_empty());
+        let via = Via {
+            service: Self::SIGNING_NAME,
+            context: &[],
         };
-        dispatch(asked.action, &context).await
+        needs.extend(via.needs(context.catalog().view(), key, Via::ATTACH)?);
+        Ok(needs)
     }
 
     fn wire(error: &ElastiCacheError) -> (StatusCode, &'static str) {
         error.wire()
+    }
+}
+
+fn context(asked: Asked<'_, ElastiCacheRegion>) -> Context<'_> {
+    Context {
+        region: asked.region,
+        account: asked.account,
+        called: asked.host,
+        action: asked.action,
+        params: asked.params,
     }
 }

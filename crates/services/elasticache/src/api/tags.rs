@@ -6,7 +6,7 @@ use quorate_wire::query::Params;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tags, tag_list};
 
 use crate::api::cache::Caches;
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result};
+use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, snapshot};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
 
 /// `AddTagsToResource`.
@@ -75,6 +75,8 @@ async fn resource(context: &Context<'_>) -> Result<(Kind, String)> {
         "parametergroup" => Kind::ParameterGroup,
         "subnetgroup" => Kind::SubnetGroup,
         "snapshot" => Kind::Snapshot,
+        "serverlesscache" => Kind::ServerlessCache,
+        "serverlesscachesnapshot" => Kind::ServerlessSnapshot,
         "user" => Kind::User,
         "usergroup" => Kind::UserGroup,
         _ => return Err(invalid()),
@@ -94,10 +96,15 @@ async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Reply {
         Kind::ParameterGroup | Kind::SubnetGroup | Kind::User if is_default && edit.is_none() => {
             Ok(vec![tag_list(&[])])
         }
-        Kind::ReplicationGroup | Kind::CacheCluster => of_cache(context, kind, &id, edit).await,
+        Kind::ReplicationGroup | Kind::CacheCluster | Kind::ServerlessCache => {
+            of_cache(context, kind, &id, edit).await
+        }
         Kind::ParameterGroup => of::<ParameterGroup>(at, |it| &mut it.tags).await,
         Kind::SubnetGroup => of::<SubnetGroup>(at, |it| &mut it.tags).await,
-        Kind::Snapshot => of::<Snapshot>(at, |it| &mut it.tags).await,
+        Kind::Snapshot | Kind::ServerlessSnapshot => {
+            snapshot::find(context, kind, &id).await?;
+            of::<Snapshot>(at, |it| &mut it.tags).await
+        }
         Kind::User => of::<User>(at, |it| &mut it.tags).await,
         Kind::UserGroup => of::<UserGroup>(at, |it| &mut it.tags).await,
     }
@@ -109,6 +116,7 @@ async fn of_cache(context: &Context<'_>, kind: Kind, id: &str, edit: Edit<'_>) -
         let caches = Caches::read(context).await?;
         let (stored, member) = match kind {
             Kind::ReplicationGroup => (caches.group(id)?, None),
+            Kind::ServerlessCache => (caches.serverless(id)?, None),
             _ => caches
                 .cluster(id)
                 .map(|found| (found.stored, found.member))?,

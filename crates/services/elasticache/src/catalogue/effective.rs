@@ -52,6 +52,19 @@ pub fn effective_parameters(
     }
 }
 
+/// The directives of a serverless cache. They allow AWS's largest cache: the agent sets the memory limit while the engine runs.
+#[must_use]
+pub fn serverless_parameters(engine: &EngineVersion) -> Vec<Directive> {
+    let largest = NodeType {
+        name: "serverless",
+        maxmemory_bytes: 5_000 << 30,
+        max_cache_memory_mib: 5_000 << 10,
+        vcpus: 2,
+    };
+    let settings = BTreeMap::from([(String::from("databases"), String::from("1"))]);
+    effective_parameters(engine, &largest, false, &settings)
+}
+
 /// The settings of a group that an engine does not get, with the reasons.
 #[must_use]
 pub fn parameters_without_effect(

@@ -10,7 +10,9 @@ mod node_types;
 mod parameters;
 
 pub use commands::{blocked_commands, is_command};
-pub use effective::{Directive, effective_parameters, parameters_without_effect};
+pub use effective::{
+    Directive, effective_parameters, parameters_without_effect, serverless_parameters,
+};
 pub use families::{
     AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, family_told,
     reads_data_of, stands_for, version_asked, version_key,

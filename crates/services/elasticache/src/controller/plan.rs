@@ -2,6 +2,7 @@
 
 use quorate_base::ZoneName;
 use quorate_control::{Endpoint, Plan, Stored, Txn};
+use quorate_kms::Lock;
 
 use crate::controller::cluster::plan_cluster;
 use crate::controller::endpoints::plan_endpoints;
@@ -31,8 +32,28 @@ pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         .or_else(|| plan_modification(world, stored))
         .or_else(|| plan_endpoints(world, stored))
         .or_else(|| plan_restored(world, stored))
-        .or_else(|| plan_daily(world, stored))
+        .or_else(|| plan_daily(world, stored).filter(|_| !stored.record.is_key_locked))
         .or_else(|| plan_status(world, stored))
+}
+
+/// Tells that the cache's KMS key is locked, or is back.
+pub(crate) fn plan_key_lock(
+    world: &World,
+    stored: &Stored<Cache>,
+    lock: Option<Lock>,
+) -> Option<Plan> {
+    let message = match (&lock, stored.record.is_key_locked) {
+        (Some(lock), false) => {
+            format!("The cache can be neither changed nor backed up without its KMS key: {lock}")
+        }
+        (None, true) => String::from("The cache's KMS key is accessible again"),
+        _ => return None,
+    };
+    let record = Cache {
+        is_key_locked: lock.is_some(),
+        ..stored.record.clone()
+    };
+    Some(change(world, stored, &record, &[&message], &message))
 }
 
 /// Replaces the record and tells events.

@@ -9,6 +9,9 @@ use crate::decide::status::unsettled;
 use crate::decide::successor::decide_heir;
 use crate::model::{Cache, CacheKind, Member, MemberNumber, MemberState, Order, Shard, Status};
 
+/// A serverless Memcached serves nothing while its only node is away, and would come back empty anyway.
+const ONLY_NODE_REPLACE_AFTER_MS: u64 = 2_000;
+
 /// Places one member anew whose node has been away for too long, or leaves. A primary is waited for: Sentinel names another
 /// one, or, without automatic failover, nobody may.
 pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
@@ -56,11 +59,13 @@ fn lost_member(world: &World, cache: &Cache, shard: &Shard) -> Option<MemberNumb
     }
     // One after another, so that clients and the primary always have others.
     let is_well = || unsettled(cache, &world.sights(cache)).is_empty();
+    let replace_after_ms = match memcached && cache.settings.is_serverless() {
+        true => ONLY_NODE_REPLACE_AFTER_MS,
+        false => world.config.replace_after_ms,
+    };
     let is_lost = |member: &Member| {
-        let away = |node| {
-            !world.roster.is_alive(node)
-                && world.roster.away_ms(node) >= world.config.replace_after_ms
-        };
+        let away =
+            |node| !world.roster.is_alive(node) && world.roster.away_ms(node) >= replace_after_ms;
         let is_away = member.node.as_ref().is_some_and(away);
         member.state != MemberState::Leaving
             && (is_away || (is_leaving(world, member) && is_well()))

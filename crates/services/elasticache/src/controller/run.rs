@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use quorate_control::{CatalogError, Controller, Plan, Roster, View};
+use quorate_kms::Lock;
 
 use crate::controller::config::ControllerConfig;
-use crate::controller::plan::plan_cache;
+use crate::controller::plan::{plan_cache, plan_key_lock};
 use crate::controller::world::World;
 use crate::model::Cache;
 
@@ -38,8 +39,12 @@ impl Controller for CacheController {
             return Ok(Vec::new());
         }
         let world = World::look(view, roster, &self.config)?;
-        let caches = world.caches.iter();
-        Ok(caches.filter_map(|c| plan_cache(&world, c)).collect())
+        let mut plans = Vec::new();
+        for cache in &world.caches {
+            let lock = Lock::of(view, cache.record.settings.kms_key.as_deref())?;
+            plans.extend(plan_key_lock(&world, cache, lock).or_else(|| plan_cache(&world, cache)));
+        }
+        Ok(plans)
     }
 
     fn rest(&self) -> Duration {

@@ -62,6 +62,7 @@ pub(crate) fn plan_snapshot(
 /// AWS's sentence.
 fn outcome(stored: &Stored<Cache>, name: &str, outcome: &str) -> String {
     let what = match stored.record.kind {
+        _ if stored.record.settings.is_serverless() => "serverless cache",
         CacheKind::ReplicationGroup => "replication group",
         CacheKind::LoneNode | CacheKind::Memcached => "cache cluster",
     };
@@ -133,6 +134,7 @@ pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         takers: BTreeMap::new(),
         tags: cache.tags.clone(),
         taken_from: None,
+        export_to: None,
         cache_created_at: Some(cache.created_at),
     };
     let mut record = cache.clone();
@@ -152,7 +154,7 @@ pub(crate) fn plan_restored(world: &World, stored: &Stored<Cache>) -> Option<Pla
     cache.restore_from.as_ref()?;
     let mut shards = cache.topology.shards.values();
     let runs = shards.all(|shard| {
-        let primary = shard.primary_member();
+        let primary = shard.writer().and_then(|number| shard.members.get(&number));
         primary.is_some_and(|member| member.state == MemberState::Running)
     });
     let record = Cache {

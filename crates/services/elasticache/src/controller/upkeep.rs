@@ -115,6 +115,16 @@ impl Keeper {
                 next.status = SnapshotStatus::Available;
                 Txn::new().replace(snapshot, &next)
             }
+            Upkeep::Export => {
+                let message = self.export(snapshot).await;
+                next.export_to = None;
+                tell_of_snapshot(
+                    Txn::new().replace(snapshot, &next),
+                    UnixMillis::now(),
+                    &next,
+                    &message,
+                )
+            }
             Upkeep::Remove => {
                 self.remove(snapshot).await?;
                 Txn::new().remove(snapshot)
@@ -156,6 +166,29 @@ impl Keeper {
             next.shards.push((*shard, slots.clone(), copy, *bytes));
         }
         Ok(())
+    }
+
+    /// Returns the sentence of an event. A failure is final: most are a missing bucket or missing rights.
+    async fn export(&self, snapshot: &Stored<Snapshot>) -> String {
+        let (name, bucket) = (
+            &snapshot.id,
+            snapshot.record.export_to.as_deref().unwrap_or_default(),
+        );
+        let exporting = async {
+            for (shard, _, object, _) in &snapshot.record.shards {
+                let key = format!("{name}-{:04}.rdb", shard.0);
+                self.archive()?
+                    .export(&object.parse()?, bucket, &key)
+                    .await?;
+            }
+            Ok::<(), UpkeepError>(())
+        };
+        match exporting.await {
+            Ok(()) => format!("Snapshot '{name}' was exported to the bucket {bucket}"),
+            Err(error) => {
+                format!("The export of snapshot '{name}' to the bucket {bucket} failed: {error}")
+            }
+        }
     }
 
     /// Removes what the record names, and what attempts that failed left behind.

@@ -3,8 +3,8 @@
 use quorate_base::{UnixMillis, daily_window_began};
 
 use crate::model::{
-    Cache, CacheKind, Desired, MemberNumber, Order, ShardNumber, Snapshot, SnapshotSource,
-    SnapshotStatus, Status,
+    Cache, Desired, MemberNumber, Order, ShardNumber, Snapshot, SnapshotSource, SnapshotStatus,
+    Status,
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -22,7 +22,7 @@ pub fn decide_daily(
         && cache.desired == Desired::Running
         && cache.orders.is_empty()
         && cache.restore_from.is_none();
-    if !free || cache.kind == CacheKind::Memcached || cache.settings.snapshot_retention_days == 0 {
+    if !free || !cache.has_snapshots() || cache.settings.snapshot_retention_days == 0 {
         return None;
     }
     let began = daily_window_began(&cache.settings.snapshot_window, now)?;
@@ -44,6 +44,8 @@ pub enum Upkeep {
     Keep,
     /// Its source's objects are to be copied.
     Copy,
+    /// Its objects are to be copied to a user's bucket.
+    Export,
     /// Its objects are to be removed, then its record.
     Remove,
     /// It is too old, or its cache is gone: it is to be removed.
@@ -82,6 +84,7 @@ pub fn decide_upkeep(
 ) -> Upkeep {
     match snapshot.status {
         SnapshotStatus::Copying => Upkeep::Copy,
+        SnapshotStatus::Available if snapshot.export_to.is_some() => Upkeep::Export,
         SnapshotStatus::Deleting => Upkeep::Remove,
         SnapshotStatus::Creating if own.is_some_and(|cache| is_taken_of(cache, name)) => {
             Upkeep::Keep
@@ -124,6 +127,7 @@ pub fn chosen_for_snapshots(id: &str, cache: &Cache) -> Option<(ShardNumber, Mem
 mod tests {
     use super::*;
     use crate::decide::fixture;
+    use crate::model::CacheKind;
 
     fn at(text: &str) -> UnixMillis {
         UnixMillis::from_iso8601(text).unwrap()

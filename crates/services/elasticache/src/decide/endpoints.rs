@@ -118,6 +118,7 @@ pub fn decide_endpoints(
             let own = Endpoint {
                 protocol,
                 cluster: cluster.clone(),
+                draining: Vec::new(),
                 direct: cluster.is_none(),
                 ..endpoint(member.endpoint, targets, epoch)
             };
@@ -130,7 +131,7 @@ pub fn decide_endpoints(
         .shards
         .values()
         .flat_map(|s| s.members.values());
-    if members.any(|member| member.parameters.front.is_some()) {
+    if cache.settings.is_serverless() || members.any(|member| member.parameters.front.is_some()) {
         for endpoint in wanted.values_mut() {
             endpoint.direct = false;
         }
@@ -145,6 +146,7 @@ fn endpoint(at: EndpointAddress, targets: Vec<SocketAddr>, epoch: Epoch) -> Endp
         epoch,
         protocol: EndpointProtocol::Opaque,
         cluster: None,
+        draining: Vec::new(),
         direct: true,
     }
 }
@@ -156,11 +158,28 @@ fn main_endpoint(
     gateway: IpAddr,
 ) -> Endpoint {
     let at = cache.endpoint;
+    if cache.settings.is_serverless() {
+        let epoch = cache
+            .topology
+            .shards
+            .values()
+            .next()
+            .map_or(Epoch(1), |shard| shard.epoch);
+        return Endpoint {
+            // Fronts tell their clients this address, so that all members tell the same one.
+            cluster: Some(ClusterConfiguration {
+                version: 1,
+                nodes: vec![at.on(gateway)],
+            }),
+            ..endpoint(at, writer(cache).into_iter().collect(), epoch)
+        };
+    }
     if cache.kind == CacheKind::Memcached {
         return Endpoint {
             protocol: EndpointProtocol::Memcached,
             cluster: Some(configuration(cache, present, gateway)),
             // The relay tells clients of the nodes.
+            draining: Vec::new(),
             direct: false,
             ..endpoint(at, answering(cache, sights, present), Epoch(1))
         };
@@ -173,6 +192,12 @@ fn main_endpoint(
     let target = primary.and_then(|member| serving(cache, member));
     let epoch = shard.map_or(Epoch(1), |shard| shard.epoch);
     endpoint(at, target.into_iter().collect(), epoch)
+}
+
+/// Where the member is reached that takes the writes of a cache with one shard.
+fn writer(cache: &Cache) -> Option<SocketAddr> {
+    let shard = cache.topology.shards.values().next()?;
+    serving(cache, shard.members.get(&shard.writer()?)?)
 }
 
 /// Where a member is reached, while it should serve.
@@ -218,9 +243,7 @@ fn readers(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<So
         sight == Sight::Follows { linked: true }
     });
     if targets.is_empty() {
-        let shard = cache.topology.shards.values().next();
-        let primary = shard.and_then(Shard::primary_member);
-        targets.extend(primary.and_then(|member| serving(cache, member)));
+        targets.extend(writer(cache));
     }
     targets
 }

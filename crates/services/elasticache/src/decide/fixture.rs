@@ -54,6 +54,7 @@ pub(crate) fn cache(members: u16) -> Cache {
         pending_reboot: false,
         tags: Vec::new(),
         hides_config: false,
+        is_key_locked: false,
     }
 }
 
@@ -114,6 +115,7 @@ pub(crate) fn snapshot(cache: &Cache) -> Snapshot {
         takers: BTreeMap::new(),
         tags: Vec::new(),
         taken_from: None,
+        export_to: None,
         cache_created_at: None,
     }
 }

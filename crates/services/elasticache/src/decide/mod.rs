@@ -9,6 +9,7 @@ pub mod endpoints;
 pub(crate) mod fixture;
 pub mod in_sync;
 pub mod member;
+pub mod memory;
 pub mod placement;
 pub mod slots;
 pub mod snapshot;

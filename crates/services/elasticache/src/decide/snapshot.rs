@@ -123,7 +123,7 @@ fn pick_member(
     let attempts = taker.map_or(0, |taker| taker.attempt as usize);
     match replicas.get(attempts % replicas.len().max(1)) {
         Some(replica) => Some(*replica),
-        None => shard.primary.filter(|primary| leads(*primary)),
+        None => shard.writer().filter(|primary| leads(*primary)),
     }
 }
 

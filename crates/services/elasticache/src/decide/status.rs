@@ -54,7 +54,12 @@ fn is_settled(
         Some(takes) => takes == transit,
         None => transit != Transit::Preferred,
     };
-    member.state == MemberState::Running && member.started == member.restarts && role && listens
+    let generation = cache.settings.serverless.as_ref().map(|it| it.generation);
+    member.state == MemberState::Running
+        && member.started == member.restarts
+        && role
+        && listens
+        && member.parameters.generation == generation
 }
 
 /// Whether the Sentinels could promote a replica if the primary were lost: two of them at least know another one, and all
@@ -110,6 +115,7 @@ pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option
     let message = match cache.status {
         Status::Creating if unmade => return None,
         Status::Creating => match cache.kind {
+            _ if cache.settings.is_serverless() => Some("Serverless cache created"),
             CacheKind::ReplicationGroup => Some("Replication group created"),
             CacheKind::LoneNode | CacheKind::Memcached => Some("Cache cluster created"),
         },

@@ -58,6 +58,9 @@ pub struct Cache {
     /// Whether its engines hide CONFIG from clients, as ElastiCache's do: said at its creation, once all hosts knew how.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hides_config: bool,
+    /// Whether the controller has found its KMS key locked, and has said so in an event.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_key_locked: bool,
 }
 
 /// The kind of resource that the API shows a cache as.
@@ -153,6 +156,14 @@ pub enum Desired {
         /// `FinalSnapshotIdentifier`.
         final_snapshot: Option<String>,
     },
+}
+
+impl Cache {
+    /// Whether snapshots of it can be taken. As at AWS, Memcached has them only in a serverless cache.
+    #[must_use]
+    pub fn has_snapshots(&self) -> bool {
+        self.kind != CacheKind::Memcached || self.settings.is_serverless()
+    }
 }
 
 impl Record for Cache {

@@ -34,6 +34,8 @@ pub enum EventSource {
     User,
     /// A user group.
     UserGroup,
+    /// A serverless cache.
+    ServerlessCache,
 }
 
 impl Record for Event {

@@ -60,6 +60,9 @@ pub struct Host {
     /// Whether its agents know of fronts and of durable caches. Earlier versions would drop those settings from records.
     #[serde(default)]
     pub has_fronts: bool,
+    /// The host's memory. Earlier versions, which know no serverless caches, do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<u64>,
 }
 
 /// An engine that a host can run.

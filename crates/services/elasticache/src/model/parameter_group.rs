@@ -41,6 +41,9 @@ pub struct ParametersApplied {
     /// Which clients its front takes. None without a front: the engine then listens as it was started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub front: Option<crate::model::Transit>,
+    /// The generation of a serverless cache's settings that it has applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u64>,
 }
 
 impl ParametersApplied {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::ZoneName;
 use quorate_wire::members::Others;
 
-use crate::model::Engine;
+use crate::model::{Engine, Serverless};
 
 /// The settings in force (those that wait stand in `PendingChanges`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,9 +45,9 @@ pub struct Settings {
     /// `Durability`, where a request named it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
-    /// `AtRestEncryptionEnabled`: recorded as asked.
+    /// `AtRestEncryptionEnabled`.
     pub at_rest_encryption: bool,
-    /// `KmsKeyId`: recorded as asked.
+    /// `KmsKeyId`.
     pub kms_key: Option<String>,
     /// Name of the cache parameter group.
     pub parameter_group: String,
@@ -74,9 +74,24 @@ pub struct Settings {
     /// The members that have no field of their own.
     #[serde(default, skip_serializing_if = "Others::is_empty")]
     pub others: Others,
+    /// Set for a serverless cache, which has no node type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub serverless: Option<Serverless>,
 }
 
 impl Settings {
+    /// Whether the API shows the cache, or the snapshot, as a serverless one.
+    #[must_use]
+    pub fn is_serverless(&self) -> bool {
+        self.serverless.is_some()
+    }
+
+    /// Whether its files are to be sealed. Those of a serverless cache always are, as at AWS.
+    #[must_use]
+    pub fn is_encrypted_at_rest(&self) -> bool {
+        self.at_rest_encryption || self.kms_key.is_some() || self.is_serverless()
+    }
+
     /// The engine's version as users are told it.
     #[must_use]
     pub fn version_told(&self) -> &str {

@@ -42,6 +42,9 @@ pub struct Snapshot {
     /// When the cache was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_created_at: Option<UnixMillis>,
+    /// The bucket that it is being exported to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub export_to: Option<String>,
 }
 
 /// Who takes a snapshot of a shard.

@@ -38,6 +38,15 @@ impl Status {
         }
     }
 
+    /// The word of a serverless cache.
+    #[must_use]
+    pub fn of_serverless(self) -> &'static str {
+        match self {
+            Status::Snapshotting => "available",
+            other => other.of_group(),
+        }
+    }
+
     /// The word of a cache cluster.
     #[must_use]
     pub fn of_cluster(self) -> &'static str {

@@ -203,6 +203,12 @@ impl Shard {
         self.members.get(&self.primary?)
     }
 
+    /// The member that has the newest data: the primary, or the only node of a serverless Memcached.
+    #[must_use]
+    pub fn writer(&self) -> Option<MemberNumber> {
+        self.primary.or_else(|| self.members.keys().next().copied())
+    }
+
     /// The members that are not the primary.
     pub fn replicas(&self) -> impl Iterator<Item = (MemberNumber, &Member)> {
         let members = self

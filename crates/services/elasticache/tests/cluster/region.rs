@@ -334,6 +334,7 @@ pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
         pending_reboot: false,
         tags: Vec::new(),
         hides_config: false,
+        is_key_locked: false,
     }
 }
 

@@ -3,6 +3,7 @@
 mod experiments;
 mod offers;
 mod request;
+mod rights;
 mod service;
 mod tagging;
 mod templates;

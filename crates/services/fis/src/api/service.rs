@@ -8,11 +8,12 @@ use http::{Response, StatusCode};
 use serde_json::{Value, json};
 
 use quorate_control::retry;
+use quorate_wire::access::{Depth, Needs, Operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Answer, Call, Service};
 
 use crate::api::request::Request;
-use crate::api::{experiments, offers, tagging, templates};
+use crate::api::{experiments, offers, rights, tagging, templates};
 use crate::refusal::Refusal;
 use crate::region::FisRegion;
 use crate::run::sweep;
@@ -32,8 +33,12 @@ impl FisService {
         FisService { regions }
     }
 
+    fn read<'a>(&'a self, call: &'a Call) -> Result<Request<'a>, Refusal> {
+        Request::read(FisRegion::among(&self.regions, &call.region)?, call)
+    }
+
     async fn answer(&self, call: &Call) -> Result<Value, Refusal> {
-        let request = Request::read(FisRegion::among(&self.regions, &call.region)?, call)?;
+        let request = self.read(call)?;
         retry(|| dispatch(&request)).await
     }
 }
@@ -66,6 +71,24 @@ async fn dispatch(request: &Request<'_>) -> Result<Value, Refusal> {
 impl Service for FisService {
     fn signing_name(&self) -> &'static str {
         "fis"
+    }
+
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        Some(Operation::named(self.read(call).ok()?.operation))
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
+        let needs = async { rights::needs(&self.read(call)?).await };
+        Box::pin(async {
+            needs.await.map_err(|refusal| {
+                let (status, code) = code_of(&refusal);
+                FrontDoorError {
+                    status,
+                    code,
+                    message: refusal.to_string(),
+                }
+            })
+        })
     }
 
     fn call(&self, call: Call) -> Answer<'_> {

@@ -5,8 +5,9 @@ use serde_json::{Value, json};
 use quorate_base::RegionName;
 
 use crate::tags::Tags;
-use crate::targets::apis::{Apis, CACHES, QueryApi, RDS, Refused};
-use crate::targets::described::{at, text, texts};
+use quorate_wire::client::{CACHES, QueryApi, RDS, Refused, at, text, texts};
+
+use crate::targets::apis::Apis;
 use crate::world::Kind;
 
 /// A resource that a target may resolve to.
@@ -36,14 +37,17 @@ impl Apis<'_> {
     /// The items of all pages of `Describe{item}s`.
     async fn describe(&self, api: QueryApi, item: &str) -> Result<Vec<Value>, Refused> {
         let (action, path) = (format!("Describe{item}s"), format!("{item}s.{item}"));
-        let mut page = self.query(api, &action, &[]).await?;
+        let mut page = self.client().query(api, &action, &[]).await?;
         let mut items = Vec::new();
         loop {
             items.extend(at(&page, &path).into_iter().cloned());
             let Some(marker) = page[0]["Marker"][0].as_str().map(str::to_owned) else {
                 return Ok(items);
             };
-            page = self.query(api, &action, &[("Marker", &marker)]).await?;
+            page = self
+                .client()
+                .query(api, &action, &[("Marker", &marker)])
+                .await?;
         }
     }
 
@@ -87,7 +91,11 @@ impl Apis<'_> {
         for described in self.describe(CACHES, "ReplicationGroup").await? {
             let arn = text(&described, "ARN");
             let asked = [("ResourceName", arn.as_str())];
-            let listed = match self.query(CACHES, "ListTagsForResource", &asked).await {
+            let listed = match self
+                .client()
+                .query(CACHES, "ListTagsForResource", &asked)
+                .await
+            {
                 // A group that is being made or deleted has no tags to show, and no nodes to hit.
                 Err(e) if is_gone(&e) || e.code.ends_with("State") => continue,
                 listed => listed?,
@@ -108,7 +116,7 @@ impl Apis<'_> {
     async fn global_tables(&self) -> Result<Vec<Candidate>, Refused> {
         let (mut tables, mut asked) = (Vec::new(), json!({}));
         loop {
-            let page = self.dynamodb("ListTables", asked).await?;
+            let page = self.client().dynamodb("ListTables", asked).await?;
             for name in texts(&page, "TableNames") {
                 match self.global_table(name).await {
                     Err(refused) if is_gone(&refused) => {}
@@ -125,7 +133,7 @@ impl Apis<'_> {
     /// None for a table that is in one region only.
     async fn global_table(&self, name: String) -> Result<Option<Candidate>, Refused> {
         let asked = json!({ "TableName": name });
-        let described = self.dynamodb("DescribeTable", asked).await?["Table"].take();
+        let described = self.client().dynamodb("DescribeTable", asked).await?["Table"].take();
         let mut regions = texts(&described, "Replicas.RegionName");
         regions.extend(texts(&described, "GlobalTableWitnesses.RegionName"));
         let regions = regions.iter().filter_map(|region| region.parse().ok());
@@ -136,7 +144,10 @@ impl Apis<'_> {
         let arn = text(&described, "TableArn");
         let (mut all, mut asked) = (Tags::new(), json!({ "ResourceArn": arn }));
         loop {
-            let page = self.dynamodb("ListTagsOfResource", asked.clone()).await?;
+            let page = self
+                .client()
+                .dynamodb("ListTagsOfResource", asked.clone())
+                .await?;
             all.extend(tags(&page, "Tags"));
             match page.get("NextToken") {
                 Some(token) => asked["NextToken"] = token.clone(),

@@ -1,7 +1,6 @@
 //! From a template's targets to resources, by the APIs that users call.
 
 mod apis;
-mod described;
 mod inventory;
 mod select;
 

@@ -6,10 +6,11 @@ use rand::seq::SliceRandom;
 
 use quorate_base::ZoneName;
 
+use quorate_wire::client::texts;
+
 use crate::catalogue::{self, ResourceType, listed};
 use crate::experiment::Resolved;
 use crate::targets::apis::Apis;
-use crate::targets::described::texts;
 use crate::targets::inventory::Candidate;
 use crate::template::{Plan, Selection, Target};
 use crate::world::{Kind, Trouble};

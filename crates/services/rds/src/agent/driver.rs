@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
-use quorate_control::{CatalogError, Driven, Progress};
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Driven, Progress, Txn};
 use quorate_engines::{EngineError, StopMode};
+use quorate_folders::SealError;
 
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::upgrading::Upgrading;
 use crate::decide::lifecycle::may_forget_copies;
 use crate::decide::member::{MemberStep, decide_member};
-use crate::model::{EngineState, MemberReport};
+use crate::events::instance_event;
+use crate::model::{EngineState, EventCategory, MemberReport, name_told};
 
 /// How long engines have to stop in order when the node stops.
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -49,10 +52,20 @@ impl StepError {
     }
 }
 
+impl From<SealError> for StepError {
+    fn from(error: SealError) -> StepError {
+        match error {
+            SealError::Catalog(error) => error.into(),
+            SealError::Folder(error) => error.into(),
+        }
+    }
+}
+
 impl Driven for Member {
     type Error = StepError;
 
     async fn look(&mut self) -> Result<Progress, StepError> {
+        self.folder_seal.unlock().await?;
         self.notice_exit();
         if self.engine.is_none() {
             // A replacement of the data that this node's last run left unfinished is completed.
@@ -74,6 +87,7 @@ impl Driven for Member {
             }
             return self.leave_when_gone().await;
         };
+        self.keep_folder(&look).await?;
         let step = decide_member(&facts);
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
             // Something else has become of the data that it was for.
@@ -119,6 +133,32 @@ impl Driven for Member {
             engine.server.process().kill().await;
         }
         self.drop_engine();
+    }
+}
+
+impl Member {
+    /// Keeps the folder's seal and certificates as the catalog says.
+    async fn keep_folder(&mut self, look: &Look) -> Result<(), StepError> {
+        let host = &self.host;
+        if look.instance().settings.storage_encrypted {
+            let event = |text: &str| {
+                let (id, event) = instance_event(
+                    UnixMillis::now(),
+                    &host.config.owner,
+                    look.id(),
+                    text,
+                    EventCategory::Notification,
+                );
+                Txn::new().put(&id, &event)
+            };
+            let name = format!("{} in {}", name_told(look.id()), host.config.node.zone());
+            self.folder_seal.keep(&name, event).await?;
+        }
+        let server = host.server_of(&self.resource_id);
+        self.certificates
+            .keep(host, &self.paths, &self.resource_id, server.as_deref())
+            .await;
+        Ok(())
     }
 }
 

@@ -30,7 +30,7 @@ impl AgentHost {
         }
         let neighbour = Neighbour::new(&self.links, region);
         let opened = Relay::open(
-            &self.issuer,
+            (&self.issuer, self.catalog.view()),
             self.config.engine_ip,
             neighbour,
             replica,

@@ -10,7 +10,6 @@ use quorate_engines::{EngineError, MemberPaths, image};
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::agent::settings::prepare_folder;
 use crate::agent::snapshot::SnapshotError;
 use crate::agent::taking::PACKED;
 use crate::model::{Restore, SnapshotObject};
@@ -42,7 +41,7 @@ impl Member {
         let place = self.paths.prepare_image(&self.host.account)?;
         let is_unprepared = self.unpack(&restore.object, &place).await.map_err(failed)?;
         if is_unprepared {
-            prepare_folder(&self.host, &place)?;
+            self.prepare_place(&place)?;
             look.engine().prepare_copy(self, look, &place).await?;
             self.hand_over(&place).await.map_err(failed)?;
         }

@@ -11,6 +11,7 @@ use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Lease, Links};
 use quorate_engines::guard::GuardProgram;
 use quorate_engines::{EngineAccount, SqlServer};
+use quorate_metrics::Recorder;
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Caller;
 
@@ -65,6 +66,8 @@ pub struct AgentHost {
     pub(crate) caller: Arc<Caller>,
     /// The ways to other regions.
     pub links: Arc<Links>,
+    /// The recorder of the node's metrics.
+    pub recorder: Recorder,
     /// The running servers by resource id, for calls from other processes.
     servers: Mutex<BTreeMap<String, Arc<dyn SqlServer>>>,
 }
@@ -93,6 +96,7 @@ impl AgentHost {
             installs: RwLock::new(Arc::new(installs)),
             archive: None,
             logins: None,
+            recorder: Recorder::default(),
             caller,
             servers: Mutex::default(),
         }
@@ -102,6 +106,12 @@ impl AgentHost {
     #[must_use]
     pub fn with_archive(self, archive: Option<Archive>) -> AgentHost {
         AgentHost { archive, ..self }
+    }
+
+    /// With a recorder whose samples are kept.
+    #[must_use]
+    pub fn with_recorder(self, recorder: Recorder) -> AgentHost {
+        AgentHost { recorder, ..self }
     }
 
     /// With somebody to ask about tokens.

@@ -8,9 +8,9 @@ use quorate_engines::mysql::REPLICATION_USER;
 use quorate_engines::{SettingContext, SettingInfo, SettingType, TrialBench};
 use quorate_region::EngineIssuer;
 
+use crate::agent::certificates::pem;
 use crate::agent::engine::engine_of;
 use crate::agent::host::AgentHost;
-use crate::agent::settings::pem;
 use crate::model::{
     EngineInquiry, EngineParameters, EngineVersion, ParameterContext, ParameterSpec,
 };

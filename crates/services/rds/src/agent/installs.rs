@@ -68,6 +68,7 @@ impl AgentHost {
         let host = Host {
             engines: installs.versions(),
             volumes_refused: volumes_refused(),
+            knows_serverless: true,
             reads_packs: true,
             describes_engines: true,
             prepares_snapshots: !installs.mysql.iter().any(MysqlInstall::lacks_backup_tool),
@@ -78,6 +79,7 @@ impl AgentHost {
                 .collect(),
             without_aurora_tables,
         };
+        crate::regions::Trust::begin(&self.catalog).await?;
         let txn = Txn::new().put(self.config.node.as_str(), &host);
         self.catalog.commit(txn).await.map(|_| ())
     }

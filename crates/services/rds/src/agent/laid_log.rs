@@ -14,7 +14,6 @@ use quorate_engines::{EngineError, MemberPaths};
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::agent::settings::prepare_folder;
 use crate::agent::snapshot::SnapshotError;
 use crate::model::RestoreLog;
 
@@ -150,7 +149,7 @@ impl Member {
             other => StepError::Configuration(format!("the log was not restored: {other}")),
         };
         tracing::info!(instance = %look.id(), to = ?log.to, "the archived log is replayed");
-        prepare_folder(&self.host, place)?;
+        self.prepare_place(place)?;
         let archive = self.archive().map_err(failed)?;
         lay_log(&archive, log, place.root(), layout)
             .await

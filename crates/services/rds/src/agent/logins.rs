@@ -9,12 +9,11 @@ mod ways;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_base::UnixMillis;
 use quorate_control::Catalog;
 use quorate_engines::logins::{DeskAddress, Judge, LoginDesk, LoginQuestion, TokenLogins};
 use quorate_engines::{EngineAccount, EngineError, PostgresInstall};
-use quorate_wire::sigv4::token::{Expected, RDS, check};
-use quorate_wire::sigv4::{SecretOf, Verifier};
+use quorate_wire::access::Need;
+use quorate_wire::sigv4::token::{Expected, LoginCheck, RDS};
 
 use crate::agent::host::AgentHost;
 use crate::agent::logins::ways::Ways;
@@ -29,7 +28,7 @@ pub struct Logins {
     endpoint_address: IpAddr,
     /// Further names under which clients reach endpoints.
     endpoint_names: Vec<String>,
-    secret_of: SecretOf,
+    check: LoginCheck,
 }
 
 impl Logins {
@@ -41,7 +40,7 @@ impl Logins {
         account: &EngineAccount,
         endpoint_address: IpAddr,
         endpoint_names: Vec<String>,
-        secret_of: SecretOf,
+        check: LoginCheck,
     ) -> Result<Logins, EngineError> {
         let desk = LoginDesk::open(account).map_err(EngineError::io(
             "listen for the engines' requests to verify tokens",
@@ -50,7 +49,7 @@ impl Logins {
             desk,
             endpoint_address,
             endpoint_names,
-            secret_of,
+            check,
         })
     }
 }
@@ -92,9 +91,9 @@ impl AgentHost {
     /// Answers this node's engines about tokens for as long as it is polled.
     pub async fn answer_logins(self: Arc<Self>) {
         let Some(logins) = &self.logins else { return };
-        let (host, verifier) = (self.clone(), Verifier::default());
+        let host = self.clone();
         let judge: Judge = Arc::new(move |asked| {
-            let judged = host.judge(&verifier, asked);
+            let judged = host.judge(asked);
             if let Err(why) = &judged {
                 tracing::info!(member = asked.member, user = asked.user, %why, "a token was refused");
             }
@@ -105,7 +104,7 @@ impl AgentHost {
         }
     }
 
-    fn judge(&self, verifier: &Verifier, asked: LoginQuestion<'_>) -> Result<(), String> {
+    fn judge(&self, asked: LoginQuestion<'_>) -> Result<(), String> {
         let logins = self
             .logins
             .as_ref()
@@ -120,8 +119,13 @@ impl AgentHost {
             region,
             authorities: &told.collect::<Vec<_>>(),
         };
-        let now = UnixMillis::now();
-        check(verifier, asked.token, &expected, now, &*logins.secret_of).map_err(|e| e.to_string())
+        (logins.check)(asked.token, &expected, &|account| {
+            let (id, user) = (&ways.resource_id, asked.user);
+            vec![Need::new(
+                "rds-db:connect",
+                format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
+            )]
+        })
     }
 }
 

@@ -238,6 +238,7 @@ fn endpoint_of(
         targets: target.into_iter().collect(),
         epoch: topology.epoch,
         protocol: protocol_of(&record.settings.engine_version),
+        draining: Vec::new(),
         direct: if ours {
             !record.program().traits().has_cancel_requests
                 || guards_commits(host, &record.resource_id)

@@ -12,8 +12,10 @@ use quorate_control::Lease;
 use quorate_engines::mysql::{Caveat, Source};
 use quorate_engines::postgres::{SlotRecorder, SlotRetention};
 use quorate_engines::{Deadline, ExitKind, MemberPaths};
+use quorate_folders::FolderSeal;
 
 use crate::agent::archiver::Archiving;
+use crate::agent::certificates::Certificates;
 use crate::agent::engine::Server;
 use crate::agent::host::AgentHost;
 use crate::agent::mysql::Mirroring;
@@ -133,6 +135,8 @@ pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
     pub(crate) resource_id: String,
     pub(crate) paths: MemberPaths,
+    pub(crate) folder_seal: FolderSeal,
+    pub(crate) certificates: Certificates,
     pub(crate) engine: Option<Engine>,
     /// When the node's lease ends.
     pub(crate) lease: watch::Receiver<Option<Instant>>,
@@ -159,6 +163,8 @@ pub(crate) struct Member {
     /// Rings when one of these is over.
     pub(crate) grown: Arc<Notify>,
     pub(crate) tries: Tries,
+    /// When a PostgreSQL follower last had applied all that it knew of.
+    pub(crate) caught_up_at: Option<std::time::Instant>,
     pub(crate) starts: Starts,
     pub(crate) last_step: Option<MemberStep>,
     /// A restart that was ordered is under way.
@@ -185,6 +191,13 @@ impl Member {
         };
         Member {
             lease: host.lease.watch(),
+            folder_seal: FolderSeal::new(
+                &host.catalog,
+                &host.lease,
+                &host.config.node,
+                paths.root(),
+            ),
+            certificates: Certificates::default(),
             host,
             resource_id: resource_id.to_owned(),
             paths,
@@ -204,6 +217,7 @@ impl Member {
             analyzing: None,
             grown: Arc::default(),
             tries: Tries::default(),
+            caught_up_at: None,
             starts: Starts::default(),
             last_step: None,
             rebooting: false,

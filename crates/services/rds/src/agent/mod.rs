@@ -7,6 +7,7 @@
 
 mod archiver;
 mod cancel;
+mod certificates;
 mod disk;
 mod driver;
 mod engine;
@@ -24,6 +25,7 @@ mod logins;
 pub(crate) mod logs;
 mod look;
 mod member;
+mod metrics;
 mod mysql;
 mod postgres;
 mod quota;
@@ -44,14 +46,16 @@ mod upgrading;
 mod versions;
 
 pub use cancel::{CANCEL_METHOD, CancelQuestion};
+pub use certificates::{Certificates, prepare_folder};
 pub use disk::disk_of;
 pub use driver::StepError;
 pub use host::{AgentConfig, AgentHost};
 pub use installs::Installs;
 pub use logins::Logins;
+pub use metrics::{metric_subjects, report_metrics};
 pub use quota::Quota;
 pub use run::run_agent;
-pub use settings::{application_name, listen_address, prepare_folder};
+pub use settings::{application_name, listen_address};
 pub use statistics::Analyzing;
 pub use upgrading::{Phase, Upgrading};
 pub use versions::TakenVersion;

@@ -17,7 +17,7 @@ use crate::agent::disk::disk_of;
 use crate::agent::host::AgentHost;
 use crate::agent::look::Look;
 use crate::agent::storage::time_to_fill;
-use crate::catalogue::find_class;
+use crate::catalogue::InstanceClass;
 use crate::clusters::model::Cluster;
 use crate::decide::storage::Allocation;
 use crate::decide::temporary::TemporaryRoom;
@@ -33,6 +33,17 @@ const EVENTS_APART: Duration = Duration::from_secs(60);
 /// An Aurora member has twice its class's memory for temporary files, and at least this.
 const LOCAL_GIB_MIN: u32 = 20;
 
+/// The room for the temporary files of an Aurora member.
+pub(super) fn local_storage(host: &AgentHost, class: Option<&InstanceClass>) -> Allocation {
+    let memory_gib = class.map_or(0, |class| class.memory_bytes >> 30);
+    Allocation {
+        gib: u32::try_from(2 * memory_gib)
+            .unwrap_or(u32::MAX)
+            .max(LOCAL_GIB_MIN),
+        gib_bytes: host.config.storage_gib_bytes,
+    }
+}
+
 /// The watch over one server. Dropping it ends the watch.
 #[derive(Debug)]
 pub struct Quota {
@@ -46,16 +57,9 @@ impl Quota {
         host: &Arc<AgentHost>,
         resource_id: &str,
         server: Arc<dyn SqlServer>,
-        class: &str,
+        class: Option<&InstanceClass>,
     ) -> Quota {
-        let memory_gib = find_class(class).map_or(0, |class| class.memory_bytes >> 30);
-        let allocation = Allocation {
-            gib: u32::try_from(2 * memory_gib)
-                .unwrap_or(u32::MAX)
-                .max(LOCAL_GIB_MIN),
-            gib_bytes: host.config.storage_gib_bytes,
-        };
-        let (_, room) = watch::channel(TemporaryRoom::beside(allocation, 0));
+        let (_, room) = watch::channel(TemporaryRoom::beside(local_storage(host, class), 0));
         Quota::start(host, resource_id, server, room)
     }
 

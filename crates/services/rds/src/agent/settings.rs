@@ -7,10 +7,10 @@ use rand::Rng;
 
 use quorate_base::NodeId;
 use quorate_engines::logins::TokenLogins;
-use quorate_engines::postgres::{PostgresConfig, REPLICATION_ROLE};
-use quorate_engines::{EngineError, MemberPaths, TlsPem, Upstream};
-use quorate_region::IssuedCertificate;
+use quorate_engines::postgres::PostgresConfig;
+use quorate_engines::{EngineError, MemberPaths, Upstream};
 
+use crate::agent::certificates::prepare_folder;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::agent::look::Look;
@@ -151,7 +151,13 @@ impl Member {
 
     /// Makes the folder ready and puts fresh certificates there.
     pub(crate) fn prepare_folder(&self) -> Result<(), EngineError> {
-        prepare_folder(&self.host, &self.paths)
+        self.folder_seal.make()?;
+        self.prepare_place(&self.paths)
+    }
+
+    /// The same for a copy inside the member's folder.
+    pub(crate) fn prepare_place(&self, place: &MemberPaths) -> Result<(), EngineError> {
+        prepare_folder(&self.host, place, &self.resource_id)
     }
 }
 
@@ -167,26 +173,4 @@ pub fn listen_address(
         .ok_or(EngineError::PortInUse {
             address: SocketAddr::new(ip, ENGINE_PORTS.start),
         })
-}
-
-/// Makes an engine's folder ready and puts fresh certificates there.
-pub fn prepare_folder(host: &AgentHost, paths: &MemberPaths) -> Result<(), EngineError> {
-    paths.prepare(&host.account)?;
-    let mut names = host.config.endpoint_names.clone();
-    names.push(host.config.engine_ip.to_string());
-    names.push(String::from("localhost"));
-    names.dedup();
-    let issued = |e| EngineError::io("make a certificate")(std::io::Error::other(e));
-    let server = host.issuer.server(names).map_err(issued)?;
-    paths.write_server_tls(&host.account, &pem(server))?;
-    let client = host.issuer.client(REPLICATION_ROLE).map_err(issued)?;
-    paths.write_client_tls(&host.account, &pem(client))
-}
-
-pub(super) fn pem(issued: IssuedCertificate) -> TlsPem {
-    TlsPem {
-        cert: issued.chain_pem,
-        key: issued.key_pem,
-        ca: issued.root_pem,
-    }
 }

@@ -96,7 +96,10 @@ async fn try_restore(
     host.account
         .make_private_dir(&host.config.folder.with_file_name(FOLDER))?;
     let paths = MemberPaths::new(&folder, &host.account)?;
-    let member = Member::new(host.clone(), resource_id, paths);
+    let mut member = Member::new(host.clone(), resource_id, paths);
+    if look.instance().settings.storage_encrypted {
+        member.folder_seal.fetch_key().await?;
+    }
     let tried = async {
         member.prepare_folder()?;
         let mut sums = Checksums::default();

@@ -19,7 +19,6 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::Server;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::agent::settings::prepare_folder;
 use crate::agent::upgrading::{Phase, Upgrading};
 use crate::decide::member::MemberFacts;
 use crate::model::{
@@ -100,7 +99,7 @@ impl Member {
     ) -> Result<(), StepError> {
         tracing::info!(instance = %look.id(), to = wanted.to, "an upgrade is checked");
         let place = self.paths.prepare_upgrade(&self.host.account)?;
-        prepare_folder(&self.host, &place)?;
+        self.prepare_place(&place)?;
         let tool = server.upgrade_tool(self, look, wanted, &place)?;
         self.upgrading = Some(Upgrading::begin(tool, place, self.grown.clone()));
         Ok(())

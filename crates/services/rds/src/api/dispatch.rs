@@ -7,9 +7,9 @@ use crate::api::clusters::snapshot::{
 use crate::api::clusters::{cluster, endpoint, member, multi_az, restore, unavailable};
 use crate::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
 use crate::api::{
-    Context, RdsError, Reply, Result, backup, certificate, engines, event, event_subscription,
-    instance, log_file, maintenance, option_group, parameter_group as groups, snapshot,
-    subnet_group, tags,
+    Context, RdsError, Reply, Result, backup, backup_replication, certificate, engines, event,
+    event_subscription, http_endpoint, instance, log_file, maintenance, option_group,
+    parameter_group as groups, snapshot, subnet_group, tags,
 };
 use crate::clusters::model::{ClusterParameterGroup as ClusterGroup, ClusterSnapshot};
 use crate::model::{ParameterGroup as Group, Snapshot};
@@ -37,6 +37,8 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "AddRoleToDBCluster" => attachments::add_role(context, Owner::Cluster).await,
         "RemoveRoleFromDBInstance" => attachments::remove_role(context, Owner::Instance).await,
         "RemoveRoleFromDBCluster" => attachments::remove_role(context, Owner::Cluster).await,
+        "EnableHttpEndpoint" => http_endpoint::switch(context, true).await,
+        "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
         "StartActivityStream" => attachments::start_stream(context).await,
         "StopActivityStream" => attachments::stop_stream(context).await,
         action if action.contains("Cluster") => on_cluster(action, context).await,
@@ -51,12 +53,8 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "RestoreDBInstanceToPointInTime" => snapshot::restore_to_point_in_time(context).await,
         "DescribeDBInstanceAutomatedBackups" => backup::describe(context).await,
         "DeleteDBInstanceAutomatedBackup" => backup::delete(context).await,
-        "StartDBInstanceAutomatedBackupsReplication" => {
-            super::backup_replication::start(context).await
-        }
-        "StopDBInstanceAutomatedBackupsReplication" => {
-            super::backup_replication::stop(context).await
-        }
+        "StartDBInstanceAutomatedBackupsReplication" => backup_replication::start(context).await,
+        "StopDBInstanceAutomatedBackupsReplication" => backup_replication::stop(context).await,
 
         "CreateDBSubnetGroup" => subnet_group::create(context).await,
         "DescribeDBSubnetGroups" => subnet_group::describe(context).await,

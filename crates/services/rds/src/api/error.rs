@@ -60,6 +60,7 @@ error_table! {
         GlobalClusterNotFound(name: String) => absent("GlobalClusterNotFoundFault"), "Global cluster {name} not found";
         SnapshotNotFound(name: String) => absent("DBSnapshotNotFound"), "DBSnapshot not found: {name}";
         ResourceNotFound(name: String) => absent("ResourceNotFoundFault"), "The specified resource {name} has no pending maintenance action.";
+        NoAuroraCluster(arn: String) => absent("ResourceNotFoundFault"), "{arn} is no Aurora DB cluster of this region.";
         PointInTimeRestoreNotEnabled(name: String) => bad("PointInTimeRestoreNotEnabled"), "DB instance {name} has automated backups switched off: BackupRetentionPeriod is 0.";
         AutomatedBackupNotFound(name: String) => absent("DBInstanceAutomatedBackupNotFound"), "DB instance automated backup {name} not found.";
         InvalidAutomatedBackupState(name: String) => bad("InvalidDBInstanceAutomatedBackupState"), "The automated backup of DB instance {name} is active and cannot be deleted.";

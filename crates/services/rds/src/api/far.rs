@@ -4,9 +4,9 @@ use serde::de::DeserializeOwned;
 
 use quorate_base::{Arn, RegionName};
 use quorate_control::CatalogError;
-use quorate_neighbours::Neighbour;
+use quorate_kms::KeyError;
+use quorate_neighbours::{Neighbour, NeighbourError};
 
-use crate::api::recorded::key_arn;
 use crate::api::{Context, RdsError, Result};
 use crate::model::{Contact, Following, Purpose, Status};
 use crate::regions::{FIND, Found, Wanted};
@@ -41,6 +41,11 @@ impl Far {
             .ask(FIND, &kind(self.id.clone()))
             .await
             .map_err(|error| {
+                if let NeighbourError::Failed(why) = &error
+                    && KeyError::is_lock(why)
+                {
+                    return RdsError::KeyNotAccessible(why.clone());
+                }
                 let why = format!(
                     "The source's region {} cannot be reached: {error}.",
                     self.region
@@ -87,10 +92,7 @@ impl Far {
 
 /// The key of a copy. Keys belong to one region, so the copy of an encrypted source from another one must name its own.
 pub(crate) fn key(context: &Context<'_>, needs_one: bool) -> Result<Option<String>> {
-    let key = context
-        .params
-        .text("KmsKeyId")
-        .map(|key| key_arn(context, key));
+    let key = context.storage_key()?;
     if key.is_none() && needs_one {
         let why =
             "The source is encrypted and in another region: specify a KmsKeyId of this region.";

@@ -2,7 +2,6 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
-use quorate_wire::query::Params;
 use quorate_wire::xml::Element;
 
 use crate::api::{Context, RdsError, Result, refused};
@@ -23,10 +22,11 @@ pub(crate) struct NewSecret {
 impl NewSecret {
     /// Where a request for a new `db` or `cluster` asks for one.
     pub(crate) fn asked(
-        params: &Params<'_>,
+        context: &Context<'_>,
         kind: &str,
         username: &str,
     ) -> Result<Option<NewSecret>> {
+        let params = &context.params;
         if params.boolean("ManageMasterUserPassword")? != Some(true) {
             return Ok(None);
         }
@@ -39,7 +39,7 @@ impl NewSecret {
             record: Secret {
                 created_at: now,
                 changed_at: now,
-                key: params.text("MasterUserSecretKmsKeyId").map(str::to_owned),
+                key: context.bound_key("MasterUserSecretKmsKeyId")?,
                 username: username.to_owned(),
                 current: SecretVersion::random(),
                 previous: None,
@@ -98,7 +98,7 @@ impl MasterChange {
         let names_one = params.text("MasterUserPassword").is_some();
         match secret {
             None if managed == Some(true) => {
-                let new = NewSecret::asked(params, kind, username)?.ok_or_else(both)?;
+                let new = NewSecret::asked(context, kind, username)?.ok_or_else(both)?;
                 Ok(MasterChange {
                     verifier: Some(new.verifier(program)),
                     secret: Some(new.id.clone()),
@@ -125,6 +125,10 @@ impl MasterChange {
                 let Some(stored) = context.read::<Secret>(id).await? else {
                     return refused("The master user's secret does not exist.");
                 };
+                quorate_kms::require_usable(
+                    context.catalog().view(),
+                    stored.record.key.as_deref(),
+                )?;
                 let (another, verifier) = rotated(&stored.record, program);
                 Ok(MasterChange {
                     verifier: Some(verifier),

@@ -45,10 +45,10 @@ fn logs_of(engine: &str) -> &'static [&'static str] {
 /// Applies them. The table has set the plain members before.
 pub(crate) fn change(context: &Context<'_>, engine: &str, recorded: &mut Recorded) -> Result<()> {
     let params = &context.params;
-    if ["Create", "Restore"]
+    let is_new = ["Create", "Restore"]
         .iter()
-        .any(|verb| context.request.action.starts_with(verb))
-    {
+        .any(|verb| context.request.action.starts_with(verb));
+    if is_new {
         // Replicas and restores begin with their source's settings, but not with these.
         (recorded.roles, recorded.activity_stream) = (Vec::new(), None);
     }
@@ -59,8 +59,9 @@ pub(crate) fn change(context: &Context<'_>, engine: &str, recorded: &mut Recorde
         }
         recorded.certificate = (!own).then(|| name.to_owned());
     }
-    if let Some(key) = params.text("KmsKeyId") {
-        recorded.key = Some(key_arn(context, key));
+    // Only a new resource takes a key.
+    if is_new && let Some(key) = context.storage_key()? {
+        recorded.key = Some(key);
     }
     for tagged in params.structures("TagSpecifications", "item") {
         let kind = tagged.required("ResourceType")?;

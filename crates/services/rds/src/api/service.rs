@@ -2,12 +2,13 @@
 
 use http::StatusCode;
 use quorate_base::RegionName;
+use quorate_wire::access::{Depth, Need};
 use quorate_wire::members::Request;
 use quorate_wire::query_service::{Asked, QueryApi, QueryService};
 
 use crate::api::dispatch::dispatch;
 use crate::api::region::RdsRegion;
-use crate::api::{Context, RdsError, Reply};
+use crate::api::{Context, RdsError, Reply, rights};
 
 /// RDS, in all regions that a gateway serves.
 pub type RdsService = QueryService<RdsApi>;
@@ -26,21 +27,30 @@ impl QueryApi for RdsApi {
     }
 
     async fn perform(asked: Asked<'_, RdsRegion>) -> Reply {
-        let context = Context {
-            region: asked.region,
-            account: asked.account,
-            called: asked.host,
-            request: Request {
-                action: asked.action,
-                params: asked.params.clone(),
-            },
-            params: asked.params,
-            of_cluster: false,
-        };
-        dispatch(asked.action, &context).await
+        dispatch(asked.action, &context(asked)).await
+    }
+
+    async fn needs(asked: Asked<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
+        let context = context(asked);
+        let needs = rights::needs(&context, depth).await?;
+        context.with_key_needs(needs)
     }
 
     fn wire(error: &RdsError) -> (StatusCode, &'static str) {
         error.wire()
+    }
+}
+
+fn context(asked: Asked<'_, RdsRegion>) -> Context<'_> {
+    Context {
+        region: asked.region,
+        account: asked.account,
+        called: asked.host,
+        request: Request {
+            action: asked.action,
+            params: asked.params.clone(),
+        },
+        params: asked.params,
+        of_cluster: false,
     }
 }

@@ -36,6 +36,20 @@ pub(crate) async fn list(context: &Context<'_>) -> Reply {
     Ok(vec![tag_list(&visit(context, None).await?)])
 }
 
+/// The tags of a resource; none if it does not exist.
+pub(crate) async fn of_resource(context: &Context<'_>, kind: &str, id: &str) -> Result<Tags> {
+    match (Visit {
+        context,
+        edit: None,
+    })
+    .resource("", kind, id)
+    .await
+    {
+        Err(error) if error.wire().0.is_client_error() => Ok(Vec::new()),
+        found => found,
+    }
+}
+
 /// A change of tags; none for a request that only reads them.
 type Edit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
 

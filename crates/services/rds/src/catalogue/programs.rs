@@ -18,6 +18,10 @@ pub struct Traits {
     license: &'static str,
     port_default: u16,
     page_bytes: u32,
+    /// The parameter for the size of its cache, with the bytes of its unit.
+    pub cache_size: (&'static str, u64),
+    /// The parameter that must say at the start how far that cache may grow.
+    pub cache_size_max: Option<&'static str>,
     verifier: fn(&str) -> PasswordVerifier,
     /// Names that no user and no database may have. A name may end in `*`.
     reserved: &'static str,
@@ -60,6 +64,8 @@ const POSTGRES: Traits = Traits {
     license: "postgresql-license",
     port_default: 5_432,
     page_bytes: 8_192,
+    cache_size: ("shared_buffers", 8_192),
+    cache_size_max: None,
     verifier: PasswordVerifier::scram,
     // Roles and databases that RDS makes itself, and the words of appendix C of PostgreSQL's manual.
     reserved: "admin all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create \
@@ -94,6 +100,8 @@ const MARIADB: Traits = Traits {
     license: "general-public-license",
     port_default: 3_306,
     page_bytes: 16_384,
+    cache_size: ("innodb_buffer_pool_size", 1),
+    cache_size_max: Some("innodb_buffer_pool_size_max"),
     verifier: PasswordVerifier::native,
     reserved: "information_schema mysql performance_schema public rdsadmin rdsrepladmin sys",
     user_chars_max: 32,
@@ -116,6 +124,7 @@ const MARIADB: Traits = Traits {
 };
 
 const MYSQL: Traits = Traits {
+    cache_size_max: None,
     name: "mysql",
     title: "MySQL",
     package: "mysql-server-core",

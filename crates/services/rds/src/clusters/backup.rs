@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{Base, Restorable, restorable};
+use quorate_backup::{Base, Restorable, restorable, stand_idle};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::Stored;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{Attempt, Cluster, ClusterBackup, ClusterSnapshot};
+use crate::clusters::model::{Attempt, Cluster, ClusterBackup, ClusterSnapshot, LogChain};
 use crate::model::SnapshotStatus;
 
 /// Pause before another attempt after one that failed by itself, for each attempt that there was, up to three: what
@@ -82,6 +82,25 @@ pub fn bases_of<'a>(
     snapshots.filter_map(base).collect()
 }
 
+/// Whether a cluster sleeps, and all that it wrote is archived. Its archiver then has nothing to report.
+#[must_use]
+pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
+    cluster
+        .asleep_since()
+        .zip(log.open_chain())
+        .is_some_and(|(since, chain)| chain.until > since)
+}
+
+/// The chains of a log. That of a sleeping cluster reaches up to now.
+#[must_use]
+pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec<LogChain> {
+    let mut chains = log.chains.clone();
+    if is_archived_asleep(cluster, log) {
+        assert!(stand_idle(&mut chains, now), "its chain is open");
+    }
+    chains
+}
+
 /// The stretches of time to which a cluster can be restored, oldest first. `snapshots` are those of all clusters.
 #[must_use]
 pub fn restorable_to(
@@ -91,9 +110,11 @@ pub fn restorable_to(
     now: UnixMillis,
 ) -> Vec<Restorable> {
     let snapshots = snapshots.iter().map(|s| (s.id.as_str(), &s.record));
-    let chains = log.map(|log| log.chains.as_slice()).unwrap_or_default();
+    let chains = log
+        .map(|log| chains_at(cluster, log, now))
+        .unwrap_or_default();
     let bases = bases_of(snapshots, &cluster.resource_id);
-    restorable(chains, &bases, cluster.settings.backup_retention_days, now)
+    restorable(&chains, &bases, cluster.settings.backup_retention_days, now)
 }
 
 #[cfg(test)]

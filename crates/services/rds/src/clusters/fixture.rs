@@ -57,6 +57,7 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         endpoint: (10_000 + number).into(),
         tags: Vec::new(),
         parameters_applied: ParametersApplied::default(),
+        pause: None,
         recorded: Recorded::default(),
     }
 }
@@ -91,6 +92,8 @@ pub fn cluster(members: u16) -> Cluster {
             storage_type: "aurora".into(),
             copy_tags_to_snapshot: false,
             deletion_protection: false,
+            http_endpoint: false,
+            scaling: None,
             iam_authentication: false,
             security_groups: Vec::new(),
             master_secret: None,
@@ -120,6 +123,7 @@ pub fn cluster(members: u16) -> Cluster {
         upgrades: ClusterUpgrades::default(),
         credentials_applied: Some(verifier.fingerprint()),
         unrepeatable_at: None,
+        key_lock: None,
         members,
     }
 }

@@ -26,6 +26,7 @@ pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
         epoch,
         protocol: protocol_of(&instance.settings.engine_version),
         cluster: None,
+        draining: Vec::new(),
         direct,
     };
     // Who reads from an engine that goes on stays where he is, whoever writes.

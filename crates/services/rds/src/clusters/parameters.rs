@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::clusters::model::{Cluster, ClusterMember, ClusterParameterGroup};
-use crate::effective::EffectiveError;
+use crate::catalogue::Program;
+use crate::clusters::model::{Capacity, Cluster, ClusterMember, ClusterParameterGroup, Scaling};
+use crate::effective::{EffectiveError, effective_for, force_ssl};
 use crate::model::ParameterGroup;
 use crate::parameters::WantedParameters;
 
@@ -36,6 +37,33 @@ pub fn merge_groups(
     }
 }
 
+/// The cache is that of the least capacity, whatever a group says. InnoDB's then grows, and beside PostgreSQL's the kernel's does.
+fn size_for_serverless(
+    settings: &mut BTreeMap<String, String>,
+    program: Program,
+    scaling: Scaling,
+) {
+    const SMALL_CONNECTIONS_MAX: u64 = 2_000;
+    let (name, unit_bytes) = program.traits().cache_size;
+    settings.insert(
+        name.to_owned(),
+        (Capacity::STEP.cache_bytes() / unit_bytes).to_string(),
+    );
+    if let Some(name) = program.traits().cache_size_max {
+        settings.insert(name.to_owned(), scaling.max.cache_bytes().to_string());
+    }
+    // As at AWS: the tables for more connections would not fit into the least capacity.
+    if let Some(count) = settings
+        .get_mut("max_connections")
+        .filter(|_| scaling.min <= Capacity::STEP)
+        && count
+            .parse()
+            .is_ok_and(|count: u64| count > SMALL_CONNECTIONS_MAX)
+    {
+        *count = SMALL_CONNECTIONS_MAX.to_string();
+    }
+}
+
 /// The parameters that a member's class and its merged groups ask for.
 ///
 /// # Errors
@@ -46,10 +74,17 @@ pub fn member_parameters(
     merged: &ParameterGroup,
 ) -> Result<MemberParameters, EffectiveError> {
     let version = &cluster.settings.engine_version;
-    let wanted = WantedParameters {
+    let class = cluster
+        .class_of(member)
+        .ok_or_else(|| EffectiveError::UnknownClass(member.class.clone()))?;
+    let mut wanted = WantedParameters {
+        settings: effective_for(version, &class, Some(merged))?,
+        force_ssl: force_ssl(version, Some(merged)),
         token_logins: cluster.settings.iam_authentication,
-        ..WantedParameters::of_class(version, &member.class, Some(merged))?
     };
+    if let Some(scaling) = cluster.scaling_of(member) {
+        size_for_serverless(&mut wanted.settings, Program::of_version(version), scaling);
+    }
     let digest = wanted.digest();
     Ok(MemberParameters {
         settings: wanted.settings,

@@ -12,158 +12,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
-use quorate_control::{Endpoint, EndpointAddress, EndpointProtocol, Stored, Txn};
+use quorate_control::{Endpoint, Stored, Txn};
 
 use crate::catalogue::Program;
 use crate::clusters::model::{
-    Cluster, ClusterMember, ClusterUpgrade, CustomEndpoint, CustomEndpointKind, MemberDesired,
-    MemberOrder, Volume,
+    Cluster, ClusterMember, ClusterUpgrade, MemberDesired, MemberOrder, Volume,
 };
 use crate::model::Secret;
-use crate::model::{Desired, MemberState, ParametersApplied, cluster_named};
-
-/// The id of the cluster endpoint, which leads to the writer.
-#[must_use]
-pub fn writer_endpoint_id(cluster: &str) -> String {
-    format!("rds-cluster:{cluster}")
-}
-
-/// The id of the reader endpoint.
-#[must_use]
-pub fn reader_endpoint_id(cluster: &str) -> String {
-    format!("rds-cluster-ro:{cluster}")
-}
-
-/// The id of a member's own endpoint: the same as that of a DB instance with this identifier. That of a Multi-AZ DB cluster, by
-/// its id among instances, is the cluster endpoint.
-#[must_use]
-pub fn member_endpoint_id(member: &str) -> String {
-    cluster_named(member).map_or_else(|| format!("rds:{member}"), writer_endpoint_id)
-}
-
-/// The id of a custom endpoint.
-#[must_use]
-pub fn custom_endpoint_id(name: &str) -> String {
-    format!("rds-cluster-custom:{name}")
-}
-
-/// Notes that an endpoint of a cluster, other than its writer's, is somewhere else.
-pub fn move_endpoint(id: &str, cluster: &mut Cluster, endpoint: &str, to: EndpointAddress) {
-    if endpoint == reader_endpoint_id(id) {
-        cluster.endpoints.reader = to;
-    }
-    for (name, custom) in &mut cluster.endpoints.custom {
-        if endpoint == custom_endpoint_id(name) {
-            custom.at = to;
-        }
-    }
-    for (name, member) in &mut cluster.members {
-        if endpoint == member_endpoint_id(name) {
-            member.endpoint = to;
-        }
-    }
-}
-
-/// The protocol of an engine's clients, as far as gateways have to know it.
-#[must_use]
-pub fn protocol_of(engine_version: &str) -> EndpointProtocol {
-    if Program::of_version(engine_version)
-        .traits()
-        .has_cancel_requests
-    {
-        EndpointProtocol::Postgres
-    } else {
-        EndpointProtocol::Opaque
-    }
-}
-
-/// Every endpoint of a cluster, by its id, with the targets that follow from the record. `id` is the DB cluster
-/// identifier.
-#[must_use]
-pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
-    let endpoint_at = |epoch: Epoch, at: EndpointAddress, targets: Vec<SocketAddr>| Endpoint {
-        at,
-        targets,
-        epoch,
-        protocol: protocol_of(&cluster.settings.engine_version),
-        cluster: None,
-        direct: true,
-    };
-    // A session on a reader that keeps running stays connected when the writer changes.
-    let reading_endpoint = |at, targets| endpoint_at(Epoch::FIRST, at, targets);
-    let writing_endpoint = |at, targets| endpoint_at(cluster.epoch, at, targets);
-    let writer: Vec<SocketAddr> = writer_target(cluster).into_iter().collect();
-    let readers: Vec<SocketAddr> = cluster
-        .readers()
-        .filter_map(|(_, member)| reader_target(member))
-        .collect();
-    let reading = if readers.is_empty() {
-        writer.clone()
-    } else {
-        readers
-    };
-    let addresses = &cluster.endpoints;
-    let mut endpoints = BTreeMap::from([
-        (
-            writer_endpoint_id(id),
-            writing_endpoint(addresses.writer, writer),
-        ),
-        (
-            reader_endpoint_id(id),
-            reading_endpoint(addresses.reader, reading),
-        ),
-    ]);
-    for (name, member) in &cluster.members {
-        let own = member_target(cluster, name, member).into_iter().collect();
-        let endpoint = if cluster.is_writer(name) {
-            writing_endpoint(member.endpoint, own)
-        } else {
-            reading_endpoint(member.endpoint, own)
-        };
-        endpoints.insert(member_endpoint_id(name), endpoint);
-    }
-    for (name, custom) in &addresses.custom {
-        let targets = custom_targets(cluster, custom);
-        endpoints.insert(
-            custom_endpoint_id(name),
-            reading_endpoint(custom.at, targets),
-        );
-    }
-    endpoints
-}
-
-fn custom_targets(cluster: &Cluster, custom: &CustomEndpoint) -> Vec<SocketAddr> {
-    let leads_to = |name: &str| {
-        custom.members.contains(name)
-            && (custom.kind == CustomEndpointKind::Any || !cluster.is_writer(name))
-    };
-    cluster
-        .members
-        .iter()
-        .filter(|(name, _)| leads_to(name))
-        .filter_map(|(name, member)| member_target(cluster, name, member))
-        .collect()
-}
-
-fn member_target(cluster: &Cluster, name: &str, member: &ClusterMember) -> Option<SocketAddr> {
-    if cluster.is_writer(name) {
-        writer_target(cluster)
-    } else {
-        reader_target(member)
-    }
-}
-
-fn writer_target(cluster: &Cluster) -> Option<SocketAddr> {
-    let member = cluster.writer_member().filter(|_| cluster.is_serving())?;
-    member.address.filter(|_| cluster.runs(member))
-}
-
-/// Where a reader answers: while another member takes over, too, with what the writer before had written.
-fn reader_target(member: &ClusterMember) -> Option<SocketAddr> {
-    member
-        .address
-        .filter(|_| member.following.is_some_and(|epoch| member.runs_at(epoch)))
-}
+use crate::model::{Desired, MemberState, ParametersApplied};
 
 /// Replaces a cluster's record, with the endpoints that differ from those of the record as read.
 pub fn change(stored: &Stored<Cluster>, record: &Cluster) -> Txn {
@@ -462,9 +318,16 @@ pub fn set_state(member: &mut ClusterMember, state: MemberState, now: UnixMillis
 }
 
 mod backup;
+mod endpoints;
+mod pause;
 mod transfer;
 
 pub use backup::{ArchivedFile, archiver_attempt, log_archived, log_begun, log_ended, log_idle};
+pub use endpoints::{
+    custom_endpoint_id, endpoints, member_endpoint_id, move_endpoint, protocol_of,
+    reader_endpoint_id, writer_endpoint_id,
+};
+pub use pause::{member_falls_asleep, member_sleeps, resumed, resumed_for_endpoint};
 pub use transfer::{
     attempt_failed, attempt_progress, restore_attempt, restored, snapshot_attempt, snapshot_taken,
 };

@@ -7,6 +7,7 @@ mod archive;
 mod backup;
 mod config;
 mod departure;
+mod key_lock;
 mod modify;
 mod patch;
 mod plan;
@@ -20,6 +21,7 @@ mod upkeep;
 mod world;
 
 pub use config::ControllerConfig;
+pub use key_lock::KeyLockController;
 pub use run::RdsController;
 pub use upkeep::{ArchivedLog, UpkeepError, remove_old_log, run_snapshot_upkeep};
 pub use world::World;

@@ -85,6 +85,7 @@ pub(crate) fn closed_endpoint(instance: &Instance) -> Endpoint {
         epoch: instance.topology.epoch,
         protocol: protocol_of(&instance.settings.engine_version),
         cluster: None,
+        draining: Vec::new(),
         direct: false,
     }
 }

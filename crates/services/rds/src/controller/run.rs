@@ -10,25 +10,31 @@ use crate::controller::config::ControllerConfig;
 use crate::controller::plan::plan_instance;
 use crate::controller::world::World;
 
-/// Longest time between two looks.
+/// Longest time between two looks while there are DB instances, and while there are none.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+const IDLE_LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Decides about DB instances.
 pub struct RdsController {
     config: ControllerConfig,
+    has_instances: bool,
 }
 
 impl RdsController {
     /// A controller that goes by `config`.
     #[must_use]
     pub fn new(config: ControllerConfig) -> RdsController {
-        RdsController { config }
+        RdsController {
+            config,
+            has_instances: true,
+        }
     }
 }
 
 impl Controller for RdsController {
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
         let world = &World::look(view, roster, &self.config)?;
+        self.has_instances = !world.instances.is_empty();
         let instances = world.instances.iter();
         let plans = instances.filter_map(|stored| plan_instance(world, stored));
         let of_gone = plan_orphans(world).into_iter().chain(plan_logs(world));
@@ -37,6 +43,10 @@ impl Controller for RdsController {
     }
 
     fn rest(&self) -> Duration {
-        LOOK_EVERY
+        if self.has_instances {
+            LOOK_EVERY
+        } else {
+            IDLE_LOOK_EVERY
+        }
     }
 }

@@ -84,7 +84,11 @@ async fn look(
             UnixMillis::now(),
             owner,
             &snapshot.id,
-            "Deleted user snapshot",
+            if record.automated {
+                "Deleted automated snapshot"
+            } else {
+                "Deleted user snapshot"
+            },
             EventCategory::Deletion,
         );
         let mut txn = Txn::new().remove(&snapshot);

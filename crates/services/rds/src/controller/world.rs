@@ -36,7 +36,7 @@ pub struct World {
     /// The instances of other regions that this one follows.
     pub(crate) following: Vec<Stored<Following>>,
     /// The other regions that follow instances of this one.
-    pub(crate) followers: Vec<Stored<Follower>>,
+    pub followers: Vec<Stored<Follower>>,
     /// The nodes.
     pub roster: Roster,
     hosts: BTreeMap<String, Host>,

@@ -7,6 +7,7 @@ pub mod backlog;
 pub mod backup;
 pub mod disk;
 pub mod failover;
+pub(crate) mod key_lock;
 pub mod lifecycle;
 pub mod member;
 pub mod patch;

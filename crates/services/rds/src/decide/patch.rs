@@ -47,6 +47,7 @@ mod tests {
         Host {
             engines: versions.iter().map(engine).collect(),
             volumes_refused: None,
+            knows_serverless: true,
             reads_packs: true,
             prepares_snapshots: true,
             describes_engines: true,

@@ -35,6 +35,9 @@ pub struct Host {
     /// Whether the node answers an [`EngineInquiry`], and leaves out the parameters that a group marks as ignored.
     #[serde(default)]
     pub describes_engines: bool,
+    /// Whether the node knows Serverless and the Data API. Another one would drop their settings from a cluster's record.
+    #[serde(default)]
+    pub knows_serverless: bool,
 }
 
 /// An engine that a host can run.

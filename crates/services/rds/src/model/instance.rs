@@ -8,6 +8,7 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 
 use crate::catalogue::Program;
+use crate::model::KeyLock;
 use crate::model::{
     ClusterForm, MajorUpgrade, PasswordVerifier, Restore, Settings, Status, StorageState, Tag,
     Topology,
@@ -70,6 +71,9 @@ pub struct Instance {
     /// Its name before it was last renamed, until another instance takes that over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_name: Option<FormerName>,
+    /// Set while its KMS key keeps it stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_lock: Option<KeyLock>,
 }
 
 /// A name that an instance had.
@@ -204,9 +208,16 @@ impl Instance {
             upgrade: None,
             was_upgraded: false,
             former_name: None,
+            key_lock: None,
             storage: StorageState::default(),
             cluster: None,
         }
+    }
+
+    /// Its status as users see it.
+    #[must_use]
+    pub fn status_told(&self) -> &'static str {
+        KeyLock::status(self.key_lock, self.status.as_str())
     }
 
     /// The program that its engines run.

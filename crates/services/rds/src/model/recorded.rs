@@ -15,7 +15,7 @@ pub struct Recorded {
     pub insights_mode: Option<String>,
     /// `EnableCloudwatchLogsExports`.
     pub log_exports: Vec<String>,
-    /// `KmsKeyId`, as an ARN.
+    /// `KmsKeyId`, as an ARN. Unlike the rest it has an effect: see `KeyLock`.
     pub key: Option<String>,
     /// `MonitoringInterval`, seconds.
     pub monitoring_interval_s: u32,

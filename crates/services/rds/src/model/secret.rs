@@ -23,7 +23,7 @@ pub struct Secret {
     pub created_at: UnixMillis,
     /// When its password was last changed.
     pub changed_at: UnixMillis,
-    /// `MasterUserSecretKmsKeyId`: recorded as asked.
+    /// `MasterUserSecretKmsKeyId`.
     pub key: Option<String>,
     /// The master user.
     pub username: String,

@@ -3,13 +3,14 @@
 //! A copy has its source's name below this region's folder of copies. So regions may share an archive, and snapshots that share
 //! packs there share them here.
 
-use tempfile::NamedTempFile;
+use std::io::{Read, Write};
 
 use quorate_archive::{ArchiveError, ObjectName};
 use quorate_backup::Manifest;
 use quorate_base::{Arn, RegionName, UnixMillis};
 use quorate_control::{Record, Txn};
 use quorate_neighbours::Neighbour;
+use quorate_seal::ScratchFile;
 
 use super::envoy::{Envoy, EnvoyError};
 use super::messages::{arn_in, for_this_region};
@@ -182,11 +183,15 @@ impl Envoy {
         let Some(reader) = reader else {
             return self.copy_object(&from, original).await;
         };
-        let file = self.fetch(&from, original).await?;
-        let (manifest, parts) =
-            reader(&std::fs::read(&file)?, &folder).map_err(EnvoyError::Unusable)?;
+        let mut bytes = Vec::new();
+        self.fetch(&from, original)
+            .await?
+            .reader()
+            .read_to_end(&mut bytes)?;
+        let (manifest, parts) = reader(&bytes, &folder).map_err(EnvoyError::Unusable)?;
         // The manifest first: the removal of a copy that failed finds its parts by it.
-        std::fs::write(&file, manifest)?;
+        let mut file = ScratchFile::new_in(&self.scratch)?;
+        file.write_all(&manifest)?;
         self.store(&object.parse()?, &file).await?;
         for part in parts {
             self.copy_object(&from, &part).await?;
@@ -209,15 +214,13 @@ impl Envoy {
         }
     }
 
-    async fn fetch(&self, from: &Neighbour, name: &str) -> Result<NamedTempFile, EnvoyError> {
+    async fn fetch(&self, from: &Neighbour, name: &str) -> Result<ScratchFile, EnvoyError> {
         std::fs::create_dir_all(&self.scratch)?;
-        let file = NamedTempFile::new_in(&self.scratch)?;
-        from.fetch_file(&name.parse()?, file.path()).await?;
-        Ok(file)
+        Ok(from.fetch_scratch(&name.parse()?, &self.scratch).await?)
     }
 
-    async fn store(&self, name: &ObjectName, file: &NamedTempFile) -> Result<(), EnvoyError> {
-        match self.archive()?.store_file(name, file.path()).await {
+    async fn store(&self, name: &ObjectName, file: &ScratchFile) -> Result<(), EnvoyError> {
+        match self.archive()?.store_scratch(name, file).await {
             Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -10,6 +10,7 @@ mod messages;
 mod reception;
 mod relay;
 mod replicas;
+mod trust;
 
 pub use copies::MoveManifest;
 pub(crate) use copies::{arriving, cluster_arriving};
@@ -17,3 +18,4 @@ pub use envoy::Envoy;
 pub(crate) use messages::{FIND, Found, Wanted, arn_in, for_this_region};
 pub use reception::route;
 pub use relay::Relay;
+pub use trust::Trust;

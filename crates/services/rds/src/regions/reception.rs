@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Links, Stored, Txn, View};
+use quorate_kms::{KeyError, require_usable};
 use quorate_neighbours::{offer, offer_tunnels};
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Router;
@@ -15,7 +16,7 @@ use super::clusters::{cluster_of, without_seed};
 use super::messages::{
     ClusterSource, FIND, Found, LEAVE, News, Source, Upstream, VISIT, VISIT_CLUSTER, Visit, Wanted,
 };
-use super::relay;
+use super::{Trust, relay};
 use crate::catalogue::Program;
 use crate::clusters::model::{Cluster, ClusterFollowing, ClusterSnapshot, Volume};
 use crate::model::{
@@ -45,12 +46,13 @@ pub fn route(catalog: &Catalog, links: &Arc<Links>, issuer: EngineIssuer, router
     offer_tunnels(links, router, move |from, upstream, tunnel| {
         let primary =
             primary_of(tunnels.view(), from, &upstream).map_err(|error| error.to_string())?;
-        let (address, program) = primary.ok_or("the replica has no such primary here")?;
-        Ok(relay::to_primary(issuer.clone(), program, address, tunnel))
+        let (address, program, trust) = primary.ok_or("the replica has no such primary here")?;
+        let certificate = trust.client(&issuer).map_err(|error| error.to_string())?;
+        Ok(relay::to_primary(certificate, program, address, tunnel))
     });
 }
 
-async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, CatalogError> {
+async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, KeyError> {
     Ok(match wanted {
         Wanted::Instance(id) => {
             let (instances, followers) = (
@@ -81,18 +83,20 @@ async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, CatalogError> {
             ),
             None => Value::Null,
         },
-        Wanted::Snapshot(id) => json!(
-            catalog
-                .read::<Snapshot>(&id)
-                .await?
-                .map(|stored| stored.record)
-        ),
-        Wanted::ClusterSnapshot(id) => json!(
-            catalog
-                .read::<ClusterSnapshot>(&id)
-                .await?
-                .map(|stored| stored.record)
-        ),
+        Wanted::Snapshot(id) => match catalog.read::<Snapshot>(&id).await? {
+            Some(Stored { record, .. }) => {
+                require_usable(catalog.view(), record.settings.recorded.key.as_deref())?;
+                json!(record)
+            }
+            None => Value::Null,
+        },
+        Wanted::ClusterSnapshot(id) => match catalog.read::<ClusterSnapshot>(&id).await? {
+            Some(Stored { record, .. }) => {
+                require_usable(catalog.view(), record.settings.recorded.key.as_deref())?;
+                json!(record)
+            }
+            None => Value::Null,
+        },
     })
 }
 
@@ -219,10 +223,11 @@ fn primary_of(
     view: &View,
     from: &RegionName,
     upstream: &Upstream,
-) -> Result<Option<(SocketAddr, Program)>, CatalogError> {
+) -> Result<Option<(SocketAddr, Program, Trust)>, CatalogError> {
     let Some(follower) = view.read::<Follower>(&Follower::id(from, &upstream.replica))? else {
         return Ok(None);
     };
+    let trust = Trust::of(view, &follower.record.source)?;
     if let Some(Stored { record, .. }) = cluster_of(view, &follower.record.source)? {
         let writer = record
             .writer_member()
@@ -231,6 +236,7 @@ fn primary_of(
             Some((
                 writer.address?,
                 Program::of_version(&record.settings.engine_version),
+                trust,
             ))
         }));
     }
@@ -241,6 +247,11 @@ fn primary_of(
     let source = instances.find(|source| {
         source.resource_id == follower.record.source && source.topology.epoch == upstream.epoch
     });
-    Ok(source
-        .and_then(|source| Some((source.topology.primary_member()?.address?, source.program()))))
+    Ok(source.and_then(|source| {
+        Some((
+            source.topology.primary_member()?.address?,
+            source.program(),
+            trust,
+        ))
+    }))
 }

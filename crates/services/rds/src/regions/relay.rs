@@ -23,10 +23,12 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use quorate_base::Epoch;
+use quorate_control::View;
 use quorate_engines::postgres::REPLICATION_ROLE;
 use quorate_neighbours::Neighbour;
 use quorate_region::{EngineIssuer, IssuedCertificate};
 
+use super::Trust;
 use super::messages::Upstream;
 use crate::catalogue::Program;
 
@@ -47,14 +49,16 @@ pub struct Relay {
 
 impl Relay {
     pub(crate) async fn open(
-        issuer: &EngineIssuer,
+        (issuer, view): (&EngineIssuer, &View),
         ip: IpAddr,
         neighbour: Neighbour,
         replica: &str,
         (epoch, program): (Epoch, Program),
     ) -> io::Result<Relay> {
         let way = Arc::new(Way {
-            acceptor: acceptor(issuer, ip).map_err(io::Error::other)?,
+            issuer: issuer.clone(),
+            view: view.clone(),
+            ip,
             neighbour,
             upstream: Upstream {
                 replica: replica.to_owned(),
@@ -72,7 +76,9 @@ impl Relay {
 }
 
 struct Way {
-    acceptor: TlsAcceptor,
+    issuer: EngineIssuer,
+    view: View,
+    ip: IpAddr,
     neighbour: Neighbour,
     upstream: Upstream,
     program: Program,
@@ -97,6 +103,9 @@ impl Way {
 
     async fn carry(self: Arc<Self>, mut client: TcpStream) -> io::Result<()> {
         client.set_nodelay(true)?;
+        let trust = Trust::of(&self.view, &self.upstream.replica).map_err(io::Error::other)?;
+        let acceptor = acceptor(&trust.server(&self.issuer, vec![self.ip.to_string()])?)
+            .map_err(io::Error::other)?;
         let mut tunnel = self
             .neighbour
             .connect(&self.upstream)
@@ -104,7 +113,7 @@ impl Way {
             .map_err(io::Error::other)?;
         let handshake = async {
             pass_until_tls(self.program, &mut client, &mut tunnel).await?;
-            self.acceptor.accept(client).await
+            acceptor.accept(client).await
         };
         let mut client = timeout(HANDSHAKE_TIMEOUT, handshake).await??;
         let certificate = client
@@ -127,7 +136,7 @@ impl Way {
 
 /// Serves a tunnel in the source's region.
 pub(super) async fn to_primary(
-    issuer: EngineIssuer,
+    certificate: IssuedCertificate,
     program: Program,
     primary: SocketAddr,
     mut tunnel: DuplexStream,
@@ -136,7 +145,7 @@ pub(super) async fn to_primary(
         let mut server = TcpStream::connect(primary).await?;
         server.set_nodelay(true)?;
         pass_until_tls(program, &mut tunnel, &mut server).await?;
-        connector(&issuer)
+        connector(&certificate)
             .map_err(io::Error::other)?
             .connect(primary.ip().into(), server)
             .await
@@ -188,7 +197,9 @@ type Parts = (
 
 fn parts(issued: &IssuedCertificate) -> Result<Parts, TlsError> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(issued.root_pem.as_bytes())?)?;
+    for root in CertificateDer::pem_slice_iter(issued.root_pem.as_bytes()) {
+        roots.add(root?)?;
+    }
     let chain =
         CertificateDer::pem_slice_iter(issued.chain_pem.as_bytes()).collect::<Result<_, _>>()?;
     Ok((
@@ -198,8 +209,8 @@ fn parts(issued: &IssuedCertificate) -> Result<Parts, TlsError> {
     ))
 }
 
-fn acceptor(issuer: &EngineIssuer, ip: IpAddr) -> Result<TlsAcceptor, TlsError> {
-    let (roots, chain, key) = parts(&issuer.server(vec![ip.to_string()])?)?;
+fn acceptor(issued: &IssuedCertificate) -> Result<TlsAcceptor, TlsError> {
+    let (roots, chain, key) = parts(issued)?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
     let config =
@@ -212,8 +223,8 @@ fn acceptor(issuer: &EngineIssuer, ip: IpAddr) -> Result<TlsAcceptor, TlsError> 
     .into())
 }
 
-fn connector(issuer: &EngineIssuer) -> Result<TlsConnector, TlsError> {
-    let (roots, chain, key) = parts(&issuer.client(REPLICATION_ROLE)?)?;
+fn connector(issued: &IssuedCertificate) -> Result<TlsConnector, TlsError> {
+    let (roots, chain, key) = parts(issued)?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;

@@ -1,8 +1,10 @@
 //! Master passwords that RDS makes and keeps, and the few calls of Secrets Manager that applications read them by.
 //!
-//! A secret belongs to one DB instance or cluster, is written in the same transaction, and goes with it. Secrets of users'
-//! own are not kept here.
+//! A secret belongs to one DB instance or cluster, is written in the same transaction, and goes with it. Users' own
+//! secrets are in `own`: the Data API logs in with them.
 
+mod own;
+mod rights;
 mod rotation;
 mod service;
 mod wire;

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Controller, Plan, Roster, Stored, Txn, View};
+use quorate_kms::Lock;
 
 use crate::catalogue::Program;
 use crate::clusters::model::{Cluster, ClusterStatus};
 use crate::clusters::records;
 use crate::model::secret::{Secret, name_of};
 use crate::model::{Instance, PasswordVerifier, Status};
+use crate::secrets::own::OwnSecret;
 
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 
@@ -126,7 +128,14 @@ pub struct SecretsController;
 
 impl Controller for SecretsController {
     fn plans(&mut self, view: &View, _: Roster) -> Result<Vec<Plan>, CatalogError> {
-        due(view, UnixMillis::now())
+        let now = UnixMillis::now();
+        let deleted =
+            view.select(|secret: &OwnSecret| secret.goes_at.is_some_and(|at| at <= now))?;
+        let removals = deleted.iter().map(|stored| Plan {
+            txn: Txn::new().remove(stored),
+            what: format!("secret {}: its recovery window is over", stored.id),
+        });
+        Ok(removals.chain(due(view, now)?).collect())
     }
 
     fn rest(&self) -> Duration {
@@ -139,7 +148,9 @@ fn due(view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
     for secret in view.list::<Secret>()? {
         let kept = now.millis_since(secret.record.changed_at);
         let interval = secret.record.schedule.interval_ms();
-        if interval.is_none_or(|interval| kept < interval) {
+        if interval.is_none_or(|interval| kept < interval)
+            || Lock::of(view, secret.record.key.as_deref())?.is_some()
+        {
             continue;
         }
         let rotation = Rotation::of(view, &secret)?;

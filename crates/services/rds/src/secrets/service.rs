@@ -9,17 +9,21 @@ use serde_json::{Map, Value, json};
 
 use quorate_base::{AccountId, Arn, RegionName, UnixMillis};
 use quorate_control::{Catalog, Stored, Txn, retry};
+use quorate_kms::require_usable;
+use quorate_wire::access::{Depth, Needs};
+use quorate_wire::client::texts;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Answer, Call, Service, Side};
 
 use crate::model::rotation_schedule::Schedule;
 use crate::model::secret::{Secret, SecretVersion, name_of};
+use crate::secrets::own::OwnSecret;
 use crate::secrets::rotation::{Rotation, is_pending, owner_tag};
 use crate::secrets::wire::{Refusal, date, respond};
 
 const TARGET: &str = "secretsmanager.";
-const CURRENT: &str = "AWSCURRENT";
-const PREVIOUS: &str = "AWSPREVIOUS";
+pub(super) const CURRENT: &str = "AWSCURRENT";
+pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
 const PENDING: &str = "AWSPENDING";
 /// For so long after a rotation, readers wait for the new password rather than get one that is about to stop working.
 const ROTATION_WAIT_MS: u64 = 5_000;
@@ -36,16 +40,16 @@ pub(crate) fn arn(region: &RegionName, account: &AccountId, id: &str) -> String 
     arn.to_string()
 }
 
-/// The secrets of RDS, in all regions that this gateway serves.
+/// Secrets Manager, in all regions that this gateway serves.
 pub struct SecretsService {
     regions: BTreeMap<RegionName, Catalog>,
 }
 
 /// One call, with what it concerns.
-struct Asked<'a> {
+pub(super) struct Asked<'a> {
     call: &'a Call,
-    catalog: &'a Catalog,
-    body: Map<String, Value>,
+    pub(super) catalog: &'a Catalog,
+    pub(super) body: Map<String, Value>,
 }
 
 impl SecretsService {
@@ -57,7 +61,7 @@ impl SecretsService {
         }
     }
 
-    async fn answer(&self, call: &Call) -> Result<Value, Refusal> {
+    async fn read<'a>(&'a self, call: &'a Call) -> Result<(&'a str, Asked<'a>), Refusal> {
         let target = call.headers.get("x-amz-target");
         let operation = target
             .and_then(|target| target.to_str().ok())
@@ -78,7 +82,18 @@ impl SecretsService {
             catalog,
             body,
         };
+        // This read brings the view up to date.
+        catalog.read::<OwnSecret>("").await?;
+        Ok((operation, asked))
+    }
+
+    async fn answer(&self, call: &Call) -> Result<Value, Refusal> {
+        let (operation, asked) = self.read(call).await?;
+        if let Some(own) = asked.own()? {
+            return asked.answer_own(operation, &own).await;
+        }
         match operation {
+            "CreateSecret" => asked.create().await,
             "GetSecretValue" => asked.value().await,
             "DescribeSecret" => asked.describe().await,
             "ListSecretVersionIds" => asked.versions().await,
@@ -86,27 +101,27 @@ impl SecretsService {
             "ListSecrets" => asked.list().await,
             "RotateSecret" => asked.rotate().await,
             "CancelRotateSecret" => asked.reschedule(Schedule::default()).await,
-            other => Err(Refusal::new(
-                "UnknownOperationException",
-                format!(
-                    "{other} is not offered here: this service holds only the passwords that RDS manages. RDS creates and deletes them. The setting `forward` names an endpoint for the rest."
-                ),
-            )),
+            other => {
+                if asked.text("SecretId").is_some() {
+                    asked.secret().await?;
+                }
+                Err(Refusal::not_offered(other))
+            }
         }
     }
 }
 
 impl Asked<'_> {
-    fn text(&self, name: &str) -> Option<&str> {
+    pub(super) fn text(&self, name: &str) -> Option<&str> {
         self.body.get(name)?.as_str()
     }
 
-    fn arn(&self, id: &str) -> String {
+    pub(super) fn arn(&self, id: &str) -> String {
         arn(&self.call.region, &self.call.account, id)
     }
 
     /// The secret that is asked for by its name, its ARN, or its ARN without the letters at its end.
-    async fn secret(&self) -> Result<Stored<Secret>, Refusal> {
+    pub(super) async fn secret(&self) -> Result<Stored<Secret>, Refusal> {
         let asked = self.text("SecretId").ok_or_else(|| {
             Refusal::new(
                 "InvalidParameterException",
@@ -140,6 +155,8 @@ impl Asked<'_> {
             }
             tokio::time::sleep(LOOK_PAUSE).await;
         };
+        require_usable(self.catalog.view(), record.key.as_deref())
+            .map_err(Refusal::of_decryption)?;
         let mut versions = versions(&record, is_pending);
         let found = versions.find(|(name, known)| {
             version.is_none_or(|asked| asked == known.id)
@@ -147,12 +164,7 @@ impl Asked<'_> {
                     asked == *name
                 })
         });
-        let Some((stage, version)) = found else {
-            return Err(Refusal::new(
-                "ResourceNotFoundException",
-                "Secrets Manager can't find the specified secret value for the given version or staging label.",
-            ));
-        };
+        let (stage, version) = found.ok_or_else(Refusal::no_version)?;
         let value = json!({ "username": record.username, "password": version.password });
         Ok(json!({
             "ARN": self.arn(&id),
@@ -174,7 +186,7 @@ impl Asked<'_> {
         Ok(described)
     }
 
-    fn entry(&self, id: &str, record: &Secret) -> Result<Value, Refusal> {
+    pub(super) fn entry(&self, id: &str, record: &Secret) -> Result<Value, Refusal> {
         let mut tags = vec![json!({ "Key": "aws:secretsmanager:owningService", "Value": "rds" })];
         if let Some((key, resource)) = owner_tag(self.catalog.view(), id)? {
             let owner = Arn {
@@ -219,19 +231,47 @@ impl Asked<'_> {
     }
 
     async fn list(&self) -> Result<Value, Refusal> {
-        if self
-            .body
-            .get("Filters")
-            .is_some_and(|filters| filters != &json!([]))
-        {
-            let why = "Filters are not offered here: all secrets belong to RDS.";
-            return Err(Refusal::new("InvalidParameterException", why));
-        }
         let secrets = self.catalog.list::<Secret>().await?;
         let entries = secrets
             .iter()
             .map(|secret| self.entry(&secret.id, &secret.record));
-        Ok(json!({ "SecretList": entries.collect::<Result<Vec<_>, _>>()? }))
+        let mut entries = entries.collect::<Result<Vec<_>, _>>()?;
+        let shows_deleted = self.member("IncludePlannedDeletion")? == Some(true);
+        let own = self
+            .catalog
+            .view()
+            .select(|secret: &OwnSecret| shows_deleted || secret.goes_at.is_none())?;
+        entries.extend(
+            own.iter()
+                .map(|stored| self.own_entry(stored, "SecretVersionsToStages")),
+        );
+        for filter in self.member::<Vec<Value>>("Filters")?.unwrap_or_default() {
+            let path = match filter["Key"].as_str() {
+                Some("name") => "Name",
+                Some("description") => "Description",
+                Some("tag-key") => "Tags.Key",
+                Some("tag-value") => "Tags.Value",
+                Some("owning-service") => "OwningService",
+                _ => {
+                    return Err(Refusal::new(
+                        "InvalidParameterException",
+                        "Filter by name, description, tag-key, tag-value or owning-service.",
+                    ));
+                }
+            };
+            let fits = |entry: &Value, prefix: &str| {
+                texts(entry, path)
+                    .iter()
+                    .any(|own| own.starts_with(prefix.trim_start_matches('!')))
+                    != prefix.starts_with('!')
+            };
+            entries.retain(|entry| {
+                texts(&filter, "Values")
+                    .iter()
+                    .any(|prefix| fits(entry, prefix))
+            });
+        }
+        Ok(json!({ "SecretList": entries }))
     }
 
     /// Takes the rules that come with the request, and changes the password unless it is told to wait for them.
@@ -271,6 +311,8 @@ impl Asked<'_> {
     async fn change_password(&self) -> Result<Value, Refusal> {
         retry(|| async {
             let secret = self.secret().await?;
+            require_usable(self.catalog.view(), secret.record.key.as_deref())
+                .map_err(Refusal::of_encryption)?;
             let rotation = Rotation::of(self.catalog.view(), &secret)?;
             let rotation = rotation.ok_or_else(Refusal::not_found)?;
             self.catalog.commit(rotation.txn).await?;
@@ -315,7 +357,19 @@ impl Service for SecretsService {
             .headers
             .get("x-amz-target")
             .is_some_and(|target| target == "secretsmanager.ListSecrets");
-        if name.is_some_and(|name| name.starts_with("rds!")) {
+        // Secrets from before the service was forwarded stay readable.
+        let is_own = |catalog| {
+            Asked {
+                call,
+                catalog,
+                body: asked.as_object().cloned().unwrap_or_default(),
+            }
+            .own()
+            .is_ok_and(|own| own.is_some())
+        };
+        if name.is_some_and(|name| name.starts_with("rds!"))
+            || self.regions.get(&call.region).is_some_and(is_own)
+        {
             Side::Here
         } else if lists && asked["NextToken"].is_null() && asked["Filters"][0].is_null() {
             Side::Both("SecretList")
@@ -324,9 +378,24 @@ impl Service for SecretsService {
         }
     }
 
+    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
+        let needs = async {
+            let (operation, asked) = self.read(call).await?;
+            let own = asked.needs(operation).await?;
+            Ok::<_, Refusal>([own, asked.key_needs(operation).await?].concat())
+        };
+        Box::pin(async {
+            needs.await.map_err(|why| FrontDoorError {
+                status: why.status,
+                code: why.code,
+                message: why.message,
+            })
+        })
+    }
+
     fn call(&self, call: Call) -> Answer<'_> {
         Box::pin(async move {
-            let answer = self.answer(&call).await;
+            let answer = retry(|| self.answer(&call)).await;
             if let Err(refusal) = &answer
                 && refusal.status.is_server_error()
             {

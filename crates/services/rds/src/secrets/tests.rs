@@ -140,12 +140,70 @@ async fn a_password_that_rds_makes_is_read_rotated_and_taken_back() {
 }
 
 #[tokio::test]
-async fn secrets_of_users_own_are_refused() {
+async fn a_users_secret_has_versions_and_a_recovery_window() {
     let world = World::new().await;
-    let own = json!({ "Name": "mine", "SecretString": "x" });
-    let (status, answer) = call(&world, "CreateSecret", own).await;
-    assert_eq!(
-        (status, &answer["__type"]),
-        (400, &json!("UnknownOperationException"))
-    );
+    let first = json!({ "Name": "app/db-login", "SecretString": "one", "ClientRequestToken": "1" });
+    let made = call(&world, "CreateSecret", first.clone()).await;
+    assert_eq!(call(&world, "CreateSecret", first).await, made);
+    for (operation, mut body, member, expected) in [
+        (
+            "PutSecretValue",
+            json!({"SecretString": "two", "ClientRequestToken": "1"}),
+            "__type",
+            "ResourceExistsException",
+        ),
+        (
+            "PutSecretValue",
+            json!({"SecretString": "two", "ClientRequestToken": "2"}),
+            "VersionId",
+            "2",
+        ),
+        (
+            "GetSecretValue",
+            json!({"VersionStage": "AWSPREVIOUS"}),
+            "SecretString",
+            "one",
+        ),
+        (
+            "UpdateSecret",
+            json!({"SecretString": "x".repeat(65_537)}),
+            "__type",
+            "InvalidParameterException",
+        ),
+        ("DeleteSecret", json!({}), "Name", "app/db-login"),
+        (
+            "GetSecretValue",
+            json!({}),
+            "__type",
+            "InvalidRequestException",
+        ),
+        ("RestoreSecret", json!({}), "Name", "app/db-login"),
+        ("GetSecretValue", json!({}), "SecretString", "two"),
+        (
+            "UpdateSecretVersionStage",
+            json!({"VersionStage": "AWSCURRENT", "RemoveFromVersionId": "2", "MoveToVersionId": "1"}),
+            "Name",
+            "app/db-login",
+        ),
+        ("GetSecretValue", json!({}), "SecretString", "one"),
+        (
+            "DeleteSecret",
+            json!({"ForceDeleteWithoutRecovery": true}),
+            "Name",
+            "app/db-login",
+        ),
+        (
+            "RestoreSecret",
+            json!({}),
+            "__type",
+            "ResourceNotFoundException",
+        ),
+    ] {
+        body["SecretId"] = made.1["ARN"].clone();
+        assert_eq!(
+            call(&world, operation, body).await.1[member],
+            expected,
+            "{operation}"
+        );
+    }
 }

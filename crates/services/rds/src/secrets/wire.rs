@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Contested};
+use quorate_kms::KeyError;
 
 /// Why a call was refused: AWS's name for it, and a sentence.
 #[derive(Debug)]
@@ -26,6 +27,38 @@ impl Refusal {
             message: message.into(),
             contested: false,
         }
+    }
+
+    pub(super) fn not_offered(operation: &str) -> Refusal {
+        let why = format!(
+            "{operation} is not offered here, or not for this secret. RDS creates and deletes its own. The setting `forward` names an endpoint for the rest."
+        );
+        Refusal::new("UnknownOperationException", why)
+    }
+
+    pub(super) fn of_decryption(error: KeyError) -> Refusal {
+        Refusal::of_key("DecryptionFailure", "decrypt", error)
+    }
+
+    pub(super) fn of_encryption(error: KeyError) -> Refusal {
+        Refusal::of_key("EncryptionFailure", "encrypt", error)
+    }
+
+    fn of_key(code: &'static str, verb: &str, error: KeyError) -> Refusal {
+        match error {
+            KeyError::Locked(lock) => Refusal::new(
+                code,
+                format!("Secrets Manager can't {verb} the secret value: {lock}"),
+            ),
+            KeyError::Catalog(error) => error.into(),
+        }
+    }
+
+    pub(super) fn no_version() -> Refusal {
+        Refusal::new(
+            "ResourceNotFoundException",
+            "Secrets Manager can't find the specified secret value for the given version or staging label.",
+        )
     }
 
     pub(super) fn not_found() -> Refusal {

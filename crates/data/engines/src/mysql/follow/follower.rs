@@ -13,6 +13,7 @@ use crate::mysql::flavour::Flavour;
 use crate::mysql::running::RunningMysql;
 use crate::mysql::standby::standby_user;
 use crate::process::millis;
+use crate::replay_wait::ReplayWait;
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 pub(super) const APPLYING: &str = "apply the relay log";
@@ -61,6 +62,29 @@ pub struct FollowState {
     pub seconds: Option<u64>,
     /// What keeps it from following.
     pub trouble: Option<Trouble>,
+}
+
+impl FollowState {
+    /// Why a follower that is behind applies nothing at this moment.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`].
+    pub async fn wait(self, server: &RunningMysql) -> Result<Option<ReplayWait>, EngineError> {
+        // The replica's status has only the coordinator's state, and not its workers'.
+        const WAITS: &str = "SELECT state AS state FROM information_schema.processlist
+            WHERE user = 'system user' AND state RLIKE '^Waiting for table.* lock|_DELAY'";
+        if self.seconds.is_none_or(|seconds| seconds == 0) {
+            return Ok(None);
+        }
+        let rows = server.ask("ask why it lags", WAITS).await?;
+        Ok(text(&rows, "state").map(|state| {
+            if state.contains("_DELAY") {
+                ReplayWait::Delay
+            } else {
+                ReplayWait::Session
+            }
+        }))
+    }
 }
 
 /// What keeps a follower from following.

@@ -27,7 +27,7 @@ const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib"
 /// Where `pg_upgrade` finds the earlier version's programs, and what it has to see for that.
 pub(super) struct OldPrograms {
     pub(super) bin: PathBuf,
-    pub(super) view: Option<View>,
+    pub(super) view: View,
 }
 
 impl OldPrograms {
@@ -41,7 +41,7 @@ impl OldPrograms {
         shown: &[&Path],
     ) -> Result<OldPrograms, EngineError> {
         let earlier = place.join("earlier");
-        let view = new.place().view_with(old.place(), &earlier, shown);
+        let view = new.view(shown).with(old.view(&[]), &earlier);
         if old.place() == new.place() {
             return Ok(OldPrograms {
                 bin: old.bin().to_path_buf(),

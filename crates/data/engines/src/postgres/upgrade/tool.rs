@@ -113,7 +113,9 @@ impl PostgresUpgrade {
         let shown = [folder, socket, place.socket(), &self.new.modules];
         let (old, new) = (&self.old.install, &self.new.install);
         let account = &self.new.account;
-        let programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
+        let mut programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
+        // PostgreSQL takes a server that it cannot signal for dead, and would start a second one on its data.
+        programs.view.signals_server = locked != paths;
         // Both servers find the locales by it.
         let mut command = match [paths, place]
             .into_iter()

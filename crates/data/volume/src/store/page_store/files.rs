@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! file   magic 8 · version 4 · entries
-//! entry  the key of its row 21 · stored bytes 4 · the compressed page
+//! entry  the key of its row 21 · stored bytes 4 · the compressed page; from version 3 on it is sealed, with that key as the context
 //! ```
 //!
 //! Rows hold the checksums. Each start begins a new file, so nothing is appended behind a torn end.
@@ -17,10 +17,12 @@ use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use quorate_seal::{Cipher, SEAL_BYTES};
+
 use super::rows::{Address, VersionKey};
 use crate::protocol::Compressed;
 
-const HEADER: &[u8; 12] = b"QvolPage\x02\0\0\0";
+const HEADER: &[u8; 12] = b"QvolPage\x03\0\0\0";
 const ENTRY_HEADER_BYTES: usize = size_of::<VersionKey>() + size_of::<u32>();
 const SUFFIX: &str = ".pages";
 
@@ -28,14 +30,35 @@ const SUFFIX: &str = ".pages";
 pub(super) struct Page {
     pub(super) bytes: Bytes,
     pub(super) plain_bytes: usize,
-    pub(super) checksum: u64,
+    pub(super) moved_from: Option<Address>,
+}
+
+impl Page {
+    /// Appends the page, sealed, and returns the checksum for its row.
+    fn put(&self, out: &mut Vec<u8>, key: &VersionKey, cipher: &Cipher) -> u64 {
+        if let Some(old) = self.moved_from.filter(|old| old.is_sealed) {
+            out.put_slice(&self.bytes);
+            return old.checksum;
+        }
+        let from = out.len();
+        cipher.seal_onto(out, key, |out| out.put_slice(&self.bytes));
+        let damaged = self
+            .moved_from
+            .filter(|old| old.checksum != xxh3_64(&self.bytes));
+        damaged.map_or_else(|| xxh3_64(&out[from..]), |old| old.checksum)
+    }
+
+    fn stored_bytes(&self) -> usize {
+        let is_sealed = self.moved_from.is_some_and(|old| old.is_sealed);
+        self.bytes.len() + if is_sealed { 0 } else { SEAL_BYTES }
+    }
 }
 
 impl From<Compressed> for Page {
     fn from(page: Compressed) -> Page {
         Page {
             plain_bytes: page.plain_bytes(),
-            checksum: xxh3_64(&page.0),
+            moved_from: None,
             bytes: page.0,
         }
     }
@@ -73,29 +96,44 @@ pub(super) struct FileUsage {
     pub(super) live: Live,
     /// Damage hides some of its live entries, so it stays until their rows are replaced.
     pub(super) is_stuck: bool,
+    /// Whether the migration has found it to be sealed.
+    is_known_sealed: bool,
 }
 
 /// The folder of page files. It keeps none open for reading: a node may have many thousands.
 #[derive(Clone)]
-pub(super) struct PageFolder(PathBuf);
+pub(super) struct PageFolder {
+    pub(super) path: PathBuf,
+    cipher: Cipher,
+}
 
 impl PageFolder {
-    pub(super) fn open(folder: &Path) -> io::Result<PageFolder> {
+    pub(super) fn open(folder: &Path, cipher: Cipher) -> io::Result<PageFolder> {
         fs::create_dir_all(folder)?;
         File::open(folder.join(".."))?.sync_all()?;
-        Ok(PageFolder(folder.to_owned()))
+        Ok(PageFolder {
+            path: folder.to_owned(),
+            cipher,
+        })
     }
 
     pub(super) fn path(&self, file: u32) -> PathBuf {
-        self.0.join(format!("{file:08x}{SUFFIX}"))
+        self.path.join(format!("{file:08x}{SUFFIX}"))
     }
 
     /// A page; none if its file is gone, too short or damaged.
-    pub(super) fn read(&self, address: Address) -> io::Result<Option<Bytes>> {
+    pub(super) fn read(&self, key: &VersionKey, address: Address) -> io::Result<Option<Bytes>> {
         let mut bytes = vec![0; address.stored_bytes];
         let file = File::open(self.path(address.file));
         match file.and_then(|file| file.read_exact_at(&mut bytes, address.offset)) {
-            Ok(()) if xxh3_64(&bytes) == address.checksum => Ok(Compressed(bytes.into()).plain()),
+            Ok(()) if xxh3_64(&bytes) == address.checksum => {
+                let bytes = if address.is_sealed {
+                    self.cipher.open(key, &bytes).ok()
+                } else {
+                    Some(bytes)
+                };
+                Ok(bytes.and_then(|bytes| Compressed(bytes.into()).plain()))
+            }
             Ok(()) => Ok(None),
             Err(e)
                 if matches!(
@@ -146,7 +184,7 @@ impl PageFiles {
         for (number, live) in live {
             usage.entry(number).or_default().live = live;
         }
-        for entry in fs::read_dir(&folder.0)? {
+        for entry in fs::read_dir(&folder.path)? {
             let entry = entry?;
             let name = entry.file_name();
             let hex = name.to_str().and_then(|name| name.strip_suffix(SUFFIX));
@@ -168,6 +206,27 @@ impl PageFiles {
         self.newest.as_ref().map(|(number, _)| *number)
     }
 
+    /// A file of an older version, of those that are stuck or of the others.
+    pub(super) fn unsealed(&mut self, is_stuck: bool) -> io::Result<Option<u32>> {
+        let newest = self.newest();
+        for (number, usage) in &mut self.usage {
+            if usage.is_known_sealed
+                || usage.is_stuck != is_stuck
+                || usage.file_bytes == 0
+                || Some(*number) == newest
+            {
+                continue;
+            }
+            let mut header = [0; HEADER.len()];
+            let read = File::open(self.folder.path(*number))?.read_at(&mut header, 0)?;
+            if header[..read] != *HEADER {
+                return Ok(Some(*number));
+            }
+            usage.is_known_sealed = true;
+        }
+        Ok(None)
+    }
+
     /// Writes and syncs pages, and returns their addresses in the same order.
     pub(super) fn append(&mut self, pages: &[(VersionKey, Page)]) -> io::Result<Vec<Address>> {
         if pages.is_empty() {
@@ -180,7 +239,7 @@ impl PageFiles {
         let usage = self.usage.entry(number).or_default();
         let sizes = pages
             .iter()
-            .map(|(_, page)| ENTRY_HEADER_BYTES + page.bytes.len());
+            .map(|(_, page)| ENTRY_HEADER_BYTES + page.stored_bytes());
         let mut out = Vec::with_capacity(HEADER.len() + sizes.sum::<usize>());
         if usage.file_bytes == 0 {
             out.put_slice(HEADER);
@@ -188,15 +247,15 @@ impl PageFiles {
         let mut addresses = Vec::with_capacity(pages.len());
         for (key, page) in pages {
             out.put_slice(key);
-            out.put_u32_le(u32::try_from(page.bytes.len()).expect("pages are small"));
+            out.put_u32_le(u32::try_from(page.stored_bytes()).expect("pages are small"));
             addresses.push(Address {
                 file: number,
                 offset: usage.file_bytes + out.len() as u64,
-                stored_bytes: page.bytes.len(),
+                stored_bytes: page.stored_bytes(),
                 plain_bytes: page.plain_bytes,
-                checksum: page.checksum,
+                checksum: page.put(&mut out, key, &self.folder.cipher),
+                is_sealed: true,
             });
-            out.put_slice(&page.bytes);
         }
         file.write_all_at(&out, usage.file_bytes)?;
         file.sync_data()?;
@@ -209,7 +268,7 @@ impl PageFiles {
         let number = self.next_number;
         self.next_number += 1;
         let file = File::create_new(self.folder.path(number))?;
-        File::open(&self.folder.0)?.sync_all()?;
+        File::open(&self.folder.path)?.sync_all()?;
         Ok((number, file))
     }
 

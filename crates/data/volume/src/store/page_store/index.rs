@@ -91,7 +91,7 @@ impl PageStore {
                 open_value(&key, &value)?.and_then(|bytes| postcard::from_bytes(bytes).ok());
             live.push((number_of(&key), count.unwrap_or(Live::UNKNOWN)));
         }
-        let folder = PageFolder::open(&folder.join("page-files"))?;
+        let folder = PageFolder::open(&folder.join("page-files"), options.cipher.clone())?;
         let files = PageFiles::open(folder.clone(), options.page_file_bytes, live)?;
         // Only format 1 kept values apart from their keys.
         let migrates = rows.is_kv_separated() && !rows.contains_key([MIGRATED])?;
@@ -130,7 +130,7 @@ impl PageStore {
         let bytes = match &version.stored {
             Stored::Inline(bytes) => Some(bytes.clone()),
             Stored::Damaged => None,
-            Stored::At(address) => match self.folder.read(*address)? {
+            Stored::At(address) => match self.folder.read(&version.key, *address)? {
                 Some(bytes) => Some(bytes),
                 None => match self.version(version.key)? {
                     Some(same) if same == *version => None,

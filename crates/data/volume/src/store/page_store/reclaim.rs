@@ -38,6 +38,44 @@ impl PageStore {
         Ok(true)
     }
 
+    /// Moves some unsealed pages into sealed files. False if none is left that can move.
+    pub(in crate::store) fn seal_step(&self) -> Result<bool, StoreError> {
+        let mut migrated_to = self
+            .migrated_to
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let unsealed = self.files().unsealed(false)?;
+        match (unsealed, *migrated_to) {
+            (Some(file), _) => self.empty_file(file, &mut || ())?,
+            (None, Some(after)) => *migrated_to = self.migrate(after)?,
+            (None, None) => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    /// Follows the last step: the database's own files may still hold pages of format 1.
+    pub(in crate::store) fn erase_old_pages(&self) -> Result<(), StoreError> {
+        if self.files().unsealed(true)?.is_some() {
+            return Err(StoreError::Refused(
+                "a damaged page file cannot be rewritten",
+            ));
+        }
+        if self.rows.is_kv_separated() {
+            self.drop_old_values()?;
+            self.db
+                .erase_old_values(&self.folder.path.with_file_name("pages"))?;
+        }
+        Ok(())
+    }
+
+    /// Refuses work that can wait, if the disk has no room for it.
+    pub(in crate::store) fn check_room(&self, bytes: u64) -> Result<(), StoreError> {
+        if quorate_journal::free_bytes(&self.folder.path)? < bytes {
+            return Err(StoreError::Refused("the disk is too full"));
+        }
+        Ok(())
+    }
+
     fn empty_file(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), StoreError> {
         let is_live = |files: &PageFiles| files.usage[&file].live.stored_bytes > 0;
         if is_live(&self.files()) {
@@ -67,7 +105,7 @@ impl PageStore {
                     let page = Page {
                         bytes: bytes.clone(),
                         plain_bytes: at.plain_bytes,
-                        checksum: at.checksum,
+                        moved_from: Some(at),
                     };
                     batch.versions.insert(*key, Some(page));
                 }

@@ -11,7 +11,8 @@
 //! ```
 //!
 //! Under 01 and 02 a number is a segment's own or a layer's. A value starts with a format byte and the xxh3 of key and content.
-//! A version in format 1 holds the page, and one in format 2 its [`Address`]. A page's zeros at the end are left out; a page
+//! A version in format 1 holds the page, and one in format 2 its [`Address`]. Format 3 is the address of a sealed page.
+//! A page's zeros at the end are left out; a page
 //! without a row is all zeros. All is in one keyspace, since the database flushes each keyspace by itself.
 
 use bytes::Bytes;
@@ -29,7 +30,7 @@ pub(super) const LAYER: u8 = 4;
 pub(super) const FILE_USAGE: u8 = 5;
 pub(super) const MIGRATED: u8 = 6;
 const INLINE_FORMAT: u8 = 1;
-const ADDRESS_FORMAT: u8 = 2;
+const SEALED_FORMAT: u8 = 3;
 const HEADER_BYTES: usize = 9;
 
 pub(super) type VersionKey = [u8; 21];
@@ -43,6 +44,9 @@ pub(super) struct Address {
     pub(super) plain_bytes: usize,
     /// The xxh3 of the stored bytes.
     pub(super) checksum: u64,
+    /// The row's format tells this.
+    #[serde(skip)]
+    pub(super) is_sealed: bool,
 }
 
 /// The content of a version's row.
@@ -86,7 +90,12 @@ impl Version {
             Some(bytes) if value[0] == INLINE_FORMAT => {
                 Stored::Inline(Bytes::copy_from_slice(bytes))
             }
-            Some(bytes) => postcard::from_bytes(bytes).map_or(Stored::Damaged, Stored::At),
+            Some(bytes) => postcard::from_bytes(bytes).map_or(Stored::Damaged, |address| {
+                Stored::At(Address {
+                    is_sealed: value[0] == SEALED_FORMAT,
+                    ..address
+                })
+            }),
         };
         Ok(Version::new(key, stored))
     }
@@ -152,7 +161,7 @@ pub(super) fn seal_value(key: &[u8], content: &[u8]) -> Vec<u8> {
 
 pub(super) fn seal_address(key: &[u8], address: Address) -> Vec<u8> {
     let content = postcard::to_stdvec(&address).expect("a row of numbers encodes");
-    [&[ADDRESS_FORMAT][..], &checksum(key, &content), &content].concat()
+    [&[SEALED_FORMAT][..], &checksum(key, &content), &content].concat()
 }
 
 /// The content; none when it is damaged.
@@ -164,7 +173,7 @@ pub(super) fn open_value<'a>(key: &[u8], value: &'a [u8]) -> Result<Option<&'a [
         return Ok(None);
     }
     match header[0] {
-        INLINE_FORMAT | ADDRESS_FORMAT => Ok(Some(content)),
+        INLINE_FORMAT..=SEALED_FORMAT => Ok(Some(content)),
         version => Err(StoreError::Version {
             what: "a row of the page store",
             version: u32::from(version),

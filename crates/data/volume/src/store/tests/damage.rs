@@ -15,6 +15,7 @@ use crate::protocol::{Lsn, PageId};
 
 /// Where `wanted` stands in the newest log file.
 fn place(file: &[u8], wanted: &str) -> usize {
+    let file = super::opened::opened(file);
     let mut windows = file.windows(wanted.len());
     windows
         .position(|bytes| bytes == wanted.as_bytes())
@@ -271,7 +272,7 @@ fn a_record_that_is_damaged_while_the_store_runs_is_told_and_mended() {
     let file = log_files(fixture.folder.path()).pop().unwrap();
     let at = place(&fs::read(&file).unwrap(), "damaged");
     let open = fs::File::options().write(true).open(&file).unwrap();
-    open.write_all_at(b"D", at as u64).unwrap();
+    open.write_all_at(b"DAMAGED", at as u64).unwrap();
     let store = fixture.store();
     for damaged in [
         store.read_page(&segment(0), PageId(0), Lsn(2)).map(|_| ()),

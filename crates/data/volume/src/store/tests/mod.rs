@@ -5,6 +5,7 @@ mod damage;
 mod fixture;
 mod layers;
 mod model;
+mod opened;
 mod pace;
 mod pages;
 mod space;

@@ -91,7 +91,7 @@ fn records_that_wait_are_not_carried_round_and_round() {
 fn a_truncation_may_end_at_any_step() {
     let mut stopped = 0;
     // Each file takes six steps: five is prime to that.
-    for step in (1..=8).chain((9..60).step_by(5)) {
+    for step in (1..=8).chain((9..90).step_by(5)) {
         let mut fixture = Fixture::small();
         begin(&fixture);
         let entries = (1..=60).map(|lsn| record(0, lsn, lsn % 7, bytes_at(0, "busy")));
@@ -115,7 +115,7 @@ fn a_truncation_may_end_at_any_step() {
             assert_eq!(fixture.coalesce(0, 60, 60), 60);
         }
     }
-    assert!((8..18).contains(&stopped), "{stopped} steps were reached");
+    assert!((8..25).contains(&stopped), "{stopped} steps were reached");
 }
 
 #[test]

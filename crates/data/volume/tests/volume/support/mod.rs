@@ -1,22 +1,27 @@
 //! Nodes of three zones in one process, each with a folder of its own.
 
+#[path = "../../../src/store/tests/opened.rs"]
+mod opened;
+mod pages;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use quorate_base::{NodeId, RegionName};
 use quorate_region::transport::{Caller, Router, RpcServer};
 use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap};
-use quorate_volume::protocol::{GroupIndex, Membership, PageId, SegmentId, VolumeEpoch, VolumeId};
+use quorate_volume::protocol::{GroupIndex, Membership, SegmentId, VolumeEpoch, VolumeId};
 use quorate_volume::redo::RedoSource;
 use quorate_volume::store::Options;
 use quorate_volume::{
-    Birth, Content, Fork, GroupLayout, Layout, OpenError, OpenOptions, PageWrite, Pages,
-    PagesError, Place, Point, SegmentHost, SegmentStatus, View, Volume,
+    Birth, Fork, GroupLayout, Layout, OpenError, OpenOptions, PagesError, Place, SegmentHost,
+    SegmentStatus, View, Volume,
 };
 use tokio::runtime::Runtime;
+
+pub(crate) use pages::{bytes, put, starts_with};
 
 const ZONES: [char; 3] = ['a', 'b', 'c'];
 pub(crate) const PAGES_PER_GROUP: u64 = 4_096;
@@ -79,25 +84,6 @@ fn id(layout: &Layout, group: GroupIndex, copy: u32) -> SegmentId {
         group,
         copy,
     }
-}
-
-pub(crate) fn bytes(page: u64, offset: usize, data: &[u8]) -> PageWrite {
-    PageWrite {
-        page: PageId(page),
-        content: Content::Bytes {
-            offset,
-            data: Bytes::copy_from_slice(data),
-        },
-    }
-}
-
-pub(crate) fn put(volume: &Volume, page: u64, text: &[u8]) {
-    let lsn = volume.write(vec![bytes(page, 0, text)], Point::Consistent);
-    volume.sync(lsn.unwrap()).unwrap();
-}
-
-pub(crate) fn starts_with(pages: &impl Pages, page: u64, text: &[u8]) -> bool {
-    pages.read(PageId(page)).unwrap().starts_with(text)
 }
 
 /// Runs what blocks where it may.
@@ -406,7 +392,9 @@ impl Region {
                     continue;
                 }
                 let mut bytes = std::fs::read(&path).unwrap();
-                let found = bytes.windows(text.len()).position(|window| window == text);
+                let found = opened::opened(&bytes)
+                    .windows(text.len())
+                    .position(|window| window == text);
                 if let Some(at) = found {
                     bytes[at] ^= 1;
                     std::fs::write(path, bytes).unwrap();
@@ -423,7 +411,7 @@ impl Region {
         let count = || {
             let files = std::fs::read_dir(&folder).unwrap();
             let bytes: Vec<u8> = files
-                .flat_map(|file| std::fs::read(file.unwrap().path()).unwrap())
+                .flat_map(|file| opened::opened(&std::fs::read(file.unwrap().path()).unwrap()))
                 .collect();
             bytes
                 .windows(text.len())

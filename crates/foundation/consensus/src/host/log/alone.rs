@@ -6,6 +6,8 @@ use std::path::Path;
 
 use openraft::EntryPayload;
 
+use quorate_seal::Cipher;
+
 use super::codec::{Kind, decode, encode, entry_key, meta_key};
 use super::disk::{Disk, Space};
 use crate::group::GroupError;
@@ -18,12 +20,12 @@ use crate::types::Voter;
 ///
 /// # Errors
 /// When the log cannot be read or written, or its host runs.
-pub fn leave_alone(folder: &Path, own: &Voter) -> Result<(), GroupError> {
-    append_memberships(folder, own).map_err(unavailable)
+pub fn leave_alone(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), GroupError> {
+    append_memberships(folder, cipher, own).map_err(unavailable)
 }
 
-fn append_memberships(folder: &Path, own: &Voter) -> Result<(), Box<dyn Error>> {
-    let disk = Disk::open(&folder.join("log"))?;
+fn append_memberships(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), Box<dyn Error>> {
+    let disk = Disk::open(&folder.join("log"), cipher)?;
     let keys = disk.meta_keys()?;
     let groups: BTreeSet<_> = keys.iter().filter_map(|key| key.first_chunk()).collect();
     let mut batch = disk.batch();

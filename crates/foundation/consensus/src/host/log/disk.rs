@@ -5,9 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
+use fjall::KeyspaceCreateOptions;
 
-use quorate_journal::Database;
+use quorate_journal::sealed::{self, Database, Keyspace};
+use quorate_seal::Cipher;
 
 use crate::host::types::GroupId;
 
@@ -67,7 +68,7 @@ pub(crate) enum Disk {
 
 /// Changes that are written together.
 pub(crate) enum Batch {
-    Fjall(OwnedWriteBatch),
+    Fjall(sealed::Batch),
     Simulated(Vec<Change>),
 }
 
@@ -90,8 +91,8 @@ fn end_of(group: GroupId) -> Vec<u8> {
 
 impl Disk {
     /// Opens the database in `folder`, or makes it there.
-    pub(crate) fn open(folder: &Path) -> fjall::Result<Disk> {
-        let db = Database::open(folder, |builder| builder)?;
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> fjall::Result<Disk> {
+        let db = Database::open(folder, cipher, |builder| builder)?;
         let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
         let entries = db.keyspace("entries", options)?;
         let meta = db.keyspace("meta", KeyspaceCreateOptions::default)?;
@@ -172,7 +173,7 @@ impl Disk {
     /// The row of a key in `meta`.
     pub(crate) fn meta(&self, key: &[u8]) -> fjall::Result<Option<Vec<u8>>> {
         match self {
-            Disk::Fjall { meta, .. } => Ok(meta.get(key)?.map(|value| value.to_vec())),
+            Disk::Fjall { meta, .. } => meta.get(key),
             Disk::Simulated(disk) => Ok(disk.get(Space::Meta, key)),
         }
     }
@@ -183,7 +184,7 @@ impl Disk {
         match self {
             Disk::Fjall { entries, .. } => {
                 let last = entries.prefix(prefix).next_back();
-                last.map(|item| Ok(item.value()?.to_vec())).transpose()
+                last.map(sealed::Guard::value).transpose()
             }
             Disk::Simulated(disk) => {
                 let mut rows = disk.range(Space::Entries, &prefix, &end_of(group));

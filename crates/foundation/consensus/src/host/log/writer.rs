@@ -10,6 +10,8 @@ use std::thread::JoinHandle;
 use openraft::storage::LogFlushed;
 use tokio::sync::{Notify, oneshot};
 
+use quorate_seal::Cipher;
+
 use super::codec::{Kind, encode, entry_key, meta_key};
 use super::disk::{Batch, Disk, LogDisk, Space};
 use crate::host::faults::Faults;
@@ -55,10 +57,11 @@ impl SharedLog {
     /// Opens the database in `folder`, or makes it there.
     pub(crate) fn open(
         folder: &Path,
+        cipher: &Cipher,
         poison: Arc<Poison>,
         faults: Arc<Faults>,
     ) -> fjall::Result<SharedLog> {
-        let disk = Disk::open(folder)?;
+        let disk = Disk::open(folder, cipher)?;
         let (mut log, mut writer, waiting) = SharedLog::with(disk, poison, faults);
         let thread = std::thread::Builder::new()
             .name(String::from("group-log"))

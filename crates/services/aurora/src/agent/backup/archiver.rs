@@ -18,7 +18,8 @@ use tokio::time::Instant;
 
 use quorate_archive::{Archive, ArchiveError};
 use quorate_base::UnixMillis;
-use quorate_rds::clusters::model::{ClusterBackup, RunOf};
+use quorate_rds::clusters::backup::is_archived_asleep;
+use quorate_rds::clusters::model::{Cluster, ClusterBackup, RunOf};
 use quorate_rds::clusters::records::{self, ArchivedFile};
 use quorate_volume::Layout;
 use quorate_volume::protocol::{Lsn, VolumeId};
@@ -33,6 +34,8 @@ use crate::agent::transfer::TransferError;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Time between two renewals of what segments keep.
 const HOLD_EVERY: Duration = Duration::from_secs(2);
+/// The same while the cluster sleeps. Segments keep a hold for a minute.
+const ASLEEP_HOLD_EVERY: Duration = Duration::from_secs(25);
 /// How long the archive may take no file before another node tries.
 const STORE_WITHIN: Duration = Duration::from_secs(30);
 
@@ -78,6 +81,7 @@ pub(super) async fn archive_log(
         archiver.store(every).await?;
         archiver.hold().await;
         tokio::time::sleep(LOOK_EVERY.min(every)).await;
+        archiver.rest_while_asleep().await?;
     }
 }
 
@@ -169,11 +173,7 @@ impl<'a> Archiver<'a> {
 
     async fn store_file(&self, file: &ArchivedFile, from: &Waiting) -> Result<(), TransferError> {
         let name = format!("{}/{:08}.log", file.folder, file.number);
-        match self
-            .archive
-            .store_file(&name.parse()?, from.file.path())
-            .await
-        {
+        match self.archive.store_scratch(&name.parse()?, &from.file).await {
             // An answer was lost: the name is this run's alone.
             Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => Ok(()),
             Err(e) => Err(e.into()),
@@ -291,6 +291,27 @@ impl<'a> Archiver<'a> {
             self.until = self.until.max(at);
             self.claims.pop_front();
         }
+    }
+
+    /// Returns once something may be written again.
+    async fn rest_while_asleep(&mut self) -> Result<(), TransferError> {
+        let view = self.host.base.catalog.view();
+        let (mut bell, mut holds) = (view.subscribe(), tokio::time::interval(ASLEEP_HOLD_EVERY));
+        while let Some(cluster) =
+            view.find(|cluster: &Cluster| cluster.resource_id == self.resource_id)?
+            && let Some(log) = view.read(self.resource_id)?
+            && is_archived_asleep(&cluster.record, &log.record)
+        {
+            while view.revision_of::<Cluster>(&cluster.id) == Some(cluster.revision)
+                && view.revision_of::<ClusterBackup>(&log.id) == Some(log.revision)
+            {
+                tokio::select! {
+                    _ = bell.changed() => {}
+                    _ = holds.tick() => self.hold().await,
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Has segments keep what is not archived.

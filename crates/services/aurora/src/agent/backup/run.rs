@@ -1,13 +1,13 @@
 //! The loop: a task for each log that is this node's to archive.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Stored, Txn};
+use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{Attempt, ClusterBackup, RunOf};
 use quorate_rds::clusters::records;
 
@@ -25,9 +25,14 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     let mut running: BTreeMap<(String, u32), JoinSet<()>> = BTreeMap::new();
     loop {
         bell.mark_unchanged();
-        match host.base.catalog.view().list::<ClusterBackup>() {
-            Ok(backups) => {
-                let wanted: Vec<_> = backups.iter().filter_map(|b| own(&host, b)).collect();
+        let mut wanted = BTreeSet::new();
+        match host
+            .base
+            .catalog
+            .view()
+            .visit(|id, _, backup| wanted.extend(own(&host, id, backup)))
+        {
+            Ok(()) => {
                 running.retain(|key, _| wanted.contains(key));
                 for key in wanted {
                     let (resource_id, number) = key.clone();
@@ -56,10 +61,10 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     }
 }
 
-fn own(host: &AuroraHost, backup: &Stored<ClusterBackup>) -> Option<(String, u32)> {
-    let attempt = backup.record.archiver.as_ref()?;
+fn own(host: &AuroraHost, id: &str, backup: &ClusterBackup) -> Option<(String, u32)> {
+    let attempt = backup.archiver.as_ref()?;
     let is_own = attempt.is_open() && attempt.node == host.base.config.node;
-    is_own.then(|| (backup.id.clone(), attempt.number))
+    is_own.then(|| (id.to_owned(), attempt.number))
 }
 
 async fn attempt(host: Arc<AuroraHost>, resource_id: String, number: u32) {

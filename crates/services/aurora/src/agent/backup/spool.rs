@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
+use quorate_seal::ScratchFile;
 use quorate_volume::protocol::Lsn;
 use quorate_volume::redo::{Moment, RedoEntry, RedoHeader, RedoWriter};
-use tempfile::NamedTempFile;
 use tokio::time::Instant;
 
 use crate::agent::transfer::TransferError;
@@ -22,7 +22,7 @@ const WAITING_BYTES_MAX: u64 = 1 << 30;
 
 /// A file that is whole.
 pub(super) struct Waiting {
-    pub(super) file: NamedTempFile,
+    pub(super) file: ScratchFile,
     pub(super) folder: u32,
     pub(super) number: u64,
     pub(super) after: Lsn,
@@ -31,7 +31,7 @@ pub(super) struct Waiting {
 }
 
 struct Open {
-    writer: RedoWriter<BufWriter<NamedTempFile>>,
+    writer: RedoWriter<BufWriter<ScratchFile>>,
     number: u64,
     after: Lsn,
     since: Instant,
@@ -79,7 +79,7 @@ impl Spool {
             let open = match &mut self.open {
                 Some(open) => open,
                 None => {
-                    let file = BufWriter::new(NamedTempFile::new_in(&self.place)?);
+                    let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(&self.place)?);
                     self.open.insert(Open {
                         writer: RedoWriter::new(file, &self.header)?,
                         number: self.header.number,

@@ -13,6 +13,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::time::Instant;
 
+use quorate_base::Boxed;
 use quorate_engines::mysql::{
     AuroraFacts, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole,
     MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
@@ -124,6 +125,13 @@ impl ClusterServer for ClusterMysql {
 
     async fn is_outgrown(&self, _member: &Member, _look: &Look) -> Result<bool, StepError> {
         Ok(false)
+    }
+
+    fn resize_cache(&self, bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>> {
+        let running = self.running.clone();
+        Some(Box::pin(
+            async move { running.resize_buffer_pool(bytes).await },
+        ))
     }
 
     async fn has_clients(&self) -> Result<bool, EngineError> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use quorate_base::Boxed;
 use quorate_engines::postgres::{
     Bootstrap, PostgresConfig, PostgresHost, PostgresServer, PostgresTools, PostgresUpgrade,
     PostgresUpgradeTool, RunningPostgres, bootstrap, follower_lag, keep_up, log_since_checkpoint,
@@ -137,6 +138,10 @@ impl ClusterServer for RunningPostgres {
 
     async fn is_outgrown(&self, member: &Member, look: &Look) -> Result<bool, StepError> {
         member.is_postgres_outgrown(look, self).await
+    }
+
+    fn resize_cache(&self, _bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>> {
+        None
     }
 
     async fn has_clients(&self) -> Result<bool, EngineError> {
@@ -407,6 +412,6 @@ async fn following(server: &RunningPostgres) -> Result<Following, EngineError> {
         streams: lag.is_some_and(|lag| lag.streaming),
         paused: lag.is_some_and(|lag| lag.paused),
         lag_ms: seconds.map(|seconds| (seconds.max(0.0) * 1_000.0) as u64),
-        trouble: None,
+        trouble: lag.and_then(|lag| lag.wait).map(|wait| wait.to_string()),
     })
 }

@@ -7,11 +7,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::task::JoinSet;
 
+use quorate_base::Boxed;
 use quorate_engines::{
     EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool, Upstream,
 };
 use quorate_rds::agent::{StepError, TakenVersion};
-use quorate_rds::catalogue::{Program, find_class};
+use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
 
@@ -107,6 +108,9 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
 
     /// Whether it cannot go on, as its writer has a higher limit than it has. Started again, it has as much.
     async fn is_outgrown(&self, member: &Member, look: &Look) -> Result<bool, StepError>;
+
+    /// The work of resizing its cache; none if the engine cannot do that while it runs.
+    fn resize_cache(&self, bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>>;
 
     /// Whether a user is connected.
     async fn has_clients(&self) -> Result<bool, EngineError>;
@@ -232,9 +236,13 @@ impl Member {
 }
 
 pub(super) fn limits(look: &Look) -> Limits {
-    let class = find_class(&look.member().class);
+    let class = look.cluster().class_of(look.member());
+    // A serverless member's memory is bounded by its capacity, which slows it down and never kills.
+    let is_provisioned = look.cluster().scaling_of(look.member()).is_none();
     Limits {
         cpu: class.as_ref().map(|class| f64::from(class.vcpus)),
-        memory_bytes: class.map(|class| class.memory_bytes),
+        memory_bytes: class
+            .filter(|_| is_provisioned)
+            .map(|class| class.memory_bytes),
     }
 }

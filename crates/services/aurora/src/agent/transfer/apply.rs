@@ -3,12 +3,9 @@
 //! Invariant: each file follows the one before, from the base on. One that is missing, damaged, or of another place ends the
 //! restore: an older state than the one that was asked for never passes for it.
 
-use std::fs::File;
-use std::io::BufReader;
-use std::path::Path;
-
 use quorate_base::UnixMillis;
 use quorate_rds::clusters::model::{LogRun, RestoreSource};
+use quorate_seal::ScratchFile;
 use quorate_volume::protocol::{Lsn, VolumeId};
 use quorate_volume::redo::{RedoEntry, RedoReader};
 
@@ -111,11 +108,11 @@ impl Applying {
     pub(super) fn apply<T: PageTarget>(
         mut self,
         mut target: T,
-        file: &Path,
+        file: &ScratchFile,
         number: u64,
     ) -> Result<(T, Applying), TransferError> {
         let wanted = self.look(file, number)?;
-        let mut log = RedoReader::new(BufReader::new(File::open(file)?))?;
+        let mut log = RedoReader::new(file.reader())?;
         while let Some(entry) = log.next_entry()? {
             let RedoEntry::Record(record) = entry else {
                 continue;
@@ -129,8 +126,8 @@ impl Applying {
     }
 
     /// Reads a file to its end, and says up to where it is wanted.
-    fn look(&mut self, file: &Path, number: u64) -> Result<Option<Lsn>, TransferError> {
-        let mut log = RedoReader::new(BufReader::new(File::open(file)?))?;
+    fn look(&mut self, file: &ScratchFile, number: u64) -> Result<Option<Lsn>, TransferError> {
+        let mut log = RedoReader::new(file.reader())?;
         let header = log.header();
         let wrong = |what: &str| {
             Err(TransferError::Log(format!(
@@ -211,7 +208,7 @@ mod tests {
     }
 
     /// A file with a record and a moment for each LSN, at ten times its number.
-    fn file(volume: &str, after: u64, end: u64) -> tempfile::NamedTempFile {
+    fn file(volume: &str, after: u64, end: u64) -> ScratchFile {
         let header = RedoHeader {
             compresses: true,
             volume: VolumeId(volume.into()),
@@ -220,7 +217,7 @@ mod tests {
             number: 0,
             after: Lsn(after),
         };
-        let file = tempfile::NamedTempFile::new().unwrap();
+        let file = ScratchFile::new_in(&std::env::temp_dir()).unwrap();
         let mut writer = RedoWriter::new(file, &header).unwrap();
         for lsn in after + 1..=end {
             let header = RecordHeader {
@@ -252,17 +249,17 @@ mod tests {
     #[test]
     fn log_is_wanted_up_to_the_last_moment_that_is_not_later() {
         let mut log = applying(184, &[15, 20]);
-        let wanted = log.look(file(VOLUME, 10, 15).path(), 0).unwrap();
+        let wanted = log.look(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));
         assert!(log.check().is_err(), "the second file was not read");
-        let wanted = log.look(file(VOLUME, 15, 20).path(), 0).unwrap();
+        let wanted = log.look(&file(VOLUME, 15, 20), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(18)), true));
         log.check().unwrap();
         let mut idle = applying(999, &[15]);
-        idle.look(file(VOLUME, 10, 15).path(), 0).unwrap();
+        idle.look(&file(VOLUME, 10, 15), 0).unwrap();
         idle.check().unwrap();
         let mut early = applying(5, &[15]);
-        let wanted = early.look(file(VOLUME, 10, 15).path(), 0).unwrap();
+        let wanted = early.look(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, early.is_over()), (None, true));
     }
 
@@ -272,9 +269,9 @@ mod tests {
         let runs = LogToApply::of(&source).unwrap().runs;
         let log = LogToApply::up_to(VolumeId(VOLUME.into()), Lsn(17), runs);
         let mut log = Applying::new(&log, Lsn(12), 8_192);
-        let wanted = log.look(file(VOLUME, 10, 15).path(), 0).unwrap();
+        let wanted = log.look(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));
-        let wanted = log.look(file(VOLUME, 15, 20).path(), 0).unwrap();
+        let wanted = log.look(&file(VOLUME, 15, 20), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(17)), true));
     }
 
@@ -283,7 +280,7 @@ mod tests {
         for (volume, after, number) in [(VOLUME, 11, 0), ("cluster-OTHER", 10, 0), (VOLUME, 10, 1)]
         {
             let mut log = applying(184, &[15]);
-            let found = log.look(file(volume, after, 15).path(), number);
+            let found = log.look(&file(volume, after, 15), number);
             let error = found.unwrap_err().to_string();
             assert!(error.contains("than the one that is wanted"), "{error}");
         }

@@ -1,15 +1,13 @@
 //! Rebuilds a volume's pages from the archive: a snapshot, then the log after it. Restores and trials share this.
 
-use std::fs::File;
 use std::future::Future;
-use std::io::BufReader;
 use std::path::Path;
 
 use bytes::Bytes;
-use tempfile::TempDir;
 
 use quorate_archive::Archive;
 use quorate_rds::clusters::model::SnapshotImage;
+use quorate_seal::ScratchFile;
 use quorate_volume::image::{PageSink, PartReader};
 use quorate_volume::protocol::{PageId, Record};
 
@@ -48,7 +46,7 @@ impl PageTarget for PageSink {
 pub(in crate::agent) struct Rebuild<'a> {
     archive: &'a Archive,
     /// Holds the object that is being read.
-    place: TempDir,
+    place: &'a Path,
     manifest: Manifest,
 }
 
@@ -58,12 +56,8 @@ impl<'a> Rebuild<'a> {
         image: &SnapshotImage,
     ) -> Result<Rebuild<'a>, TransferError> {
         let archive = host.archive_or_error()?;
-        let place = TempDir::new_in(&host.config.transfers)?;
-        let file = place.path().join("manifest.json");
-        archive
-            .fetch_file(&image.manifest.parse()?, &file, None)
-            .await?;
-        let manifest = Manifest::decode(&std::fs::read(&file)?)?;
+        let place = &host.config.transfers;
+        let manifest = Manifest::decode(&archive.fetch_bytes(&image.manifest.parse()?).await?)?;
         Ok(Rebuild {
             archive,
             place,
@@ -90,9 +84,8 @@ impl<'a> Rebuild<'a> {
         let files = log.as_ref().map_or(0, LogToApply::files);
         let total = manifest.parts.len() as u64 + files;
         for (done, part) in (1..).zip(&manifest.parts) {
-            let file = self.place.path().join("part.pages");
-            archive
-                .fetch_file(&part.object, &file, Some(&part.info))
+            let file = archive
+                .fetch_scratch(&part.object, self.place, Some(&part.info))
                 .await?;
             let pages = part.pages;
             target = blocking(move || put_part(target, &file, pages)).await?;
@@ -102,11 +95,11 @@ impl<'a> Rebuild<'a> {
             return Ok(target);
         };
         let mut applying = Applying::new(&log, manifest.lsn, manifest.page_bytes);
-        let file = self.place.path().join("redo.log");
         for (done, (name, number)) in (manifest.parts.len() as u64..).zip(log.names()) {
-            archive.fetch_file(&name.parse()?, &file, None).await?;
-            let read = file.clone();
-            (target, applying) = blocking(move || applying.apply(target, &read, number)).await?;
+            let file = archive
+                .fetch_scratch(&name.parse()?, self.place, None)
+                .await?;
+            (target, applying) = blocking(move || applying.apply(target, &file, number)).await?;
             if applying.is_over() {
                 break;
             }
@@ -118,8 +111,12 @@ impl<'a> Rebuild<'a> {
 }
 
 /// Puts the pages of a file, of which there are so many.
-fn put_part<T: PageTarget>(mut target: T, file: &Path, pages: u64) -> Result<T, TransferError> {
-    let mut part = PartReader::new(BufReader::new(File::open(file)?))?;
+fn put_part<T: PageTarget>(
+    mut target: T,
+    file: &ScratchFile,
+    pages: u64,
+) -> Result<T, TransferError> {
+    let mut part = PartReader::new(file.reader())?;
     if part.page_bytes() as usize != target.page_bytes() {
         let why = "its page size differs from the volume's";
         return Err(TransferError::Manifest(String::from(why)));

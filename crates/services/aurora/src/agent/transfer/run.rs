@@ -75,15 +75,16 @@ fn wanted(host: &AuroraHost) -> Result<BTreeMap<(Subject, u32), Work>, CatalogEr
         attempt.filter(own).map(|attempt| attempt.number)
     };
     let mut wanted = BTreeMap::new();
-    for stored in view.list::<ClusterSnapshot>()? {
-        let is_open = stored.record.status == SnapshotStatus::Creating;
-        if let Some(number) = own(stored.record.attempt.as_ref()).filter(|_| is_open) {
+    for stored in
+        view.select(|snapshot: &ClusterSnapshot| snapshot.status == SnapshotStatus::Creating)?
+    {
+        if let Some(number) = own(stored.record.attempt.as_ref()) {
             let resource_id = stored.record.resource_id.clone();
             let subject = Subject::Snapshot(stored.id.clone(), resource_id);
             wanted.insert((subject, number), Work::Snapshot(Box::new(stored)));
         }
     }
-    for stored in view.list::<Cluster>()? {
+    for stored in view.select(|cluster: &Cluster| cluster.restore.is_some())? {
         let is_open = stored.record.desired == Desired::Running;
         let restore = stored.record.restore.as_ref().filter(|_| is_open);
         if let Some(number) = own(restore.and_then(|r| r.attempt.as_ref())) {

@@ -4,7 +4,6 @@ use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tempfile::NamedTempFile;
 use tokio::sync::mpsc;
 
 use quorate_archive::{Archive, ObjectName};
@@ -14,6 +13,7 @@ use quorate_rds::clusters::model::{Attempt, ClusterSnapshot, RunOf, SnapshotImag
 use quorate_rds::clusters::records;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::EventCategory;
+use quorate_seal::ScratchFile;
 use quorate_volume::image::{PageSource, PartError, PartWriter};
 use quorate_volume::protocol::{PageId, VolumeId};
 use quorate_volume::{Pages, View};
@@ -31,7 +31,7 @@ const PARTS_WAITING_MAX: usize = 1;
 
 /// A file that is to be stored.
 struct LocalPart {
-    file: NamedTempFile,
+    file: ScratchFile,
     pages: u64,
     /// Pages that have been read when it was full.
     pages_read: u64,
@@ -69,7 +69,7 @@ impl AuroraHost {
             };
             let name = format!("{prefix}/{:08}.pages", manifest.parts.len());
             let object: ObjectName = name.parse()?;
-            let info = archive.store_file(&object, part.file.path()).await?;
+            let info = archive.store_scratch(&object, &part.file).await?;
             manifest.parts.push(ManifestPart {
                 object,
                 pages: part.pages,
@@ -122,9 +122,7 @@ impl AuroraHost {
         name: &ObjectName,
         manifest: &Manifest,
     ) -> Result<(), TransferError> {
-        let file = NamedTempFile::new_in(&self.config.transfers)?;
-        std::fs::write(file.path(), manifest.encode())?;
-        archive.store_file(name, file.path()).await?;
+        archive.store_bytes(name, manifest.encode().into()).await?;
         Ok(())
     }
 
@@ -200,11 +198,11 @@ fn read_parts(
 }
 
 /// A file that is being written; it goes with itself.
-struct OpenPart(PartWriter<BufWriter<NamedTempFile>>);
+struct OpenPart(PartWriter<BufWriter<ScratchFile>>);
 
 impl OpenPart {
     fn new(place: &Path, page_bytes: u32) -> Result<OpenPart, TransferError> {
-        let file = BufWriter::new(NamedTempFile::new_in(place)?);
+        let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(place)?);
         Ok(OpenPart(PartWriter::new(file, page_bytes)?))
     }
 

@@ -35,7 +35,11 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
 }
 
 fn assignments(host: &AuroraHost) -> Vec<Assignment> {
-    let backups = host.base.catalog.view().list::<ClusterBackup>();
+    let backups = host
+        .base
+        .catalog
+        .view()
+        .select(|backup: &ClusterBackup| backup.trials.running.is_some());
     let backups = backups.unwrap_or_else(|error| {
         tracing::warn!(%error, "trial restores cannot be listed");
         Vec::new()

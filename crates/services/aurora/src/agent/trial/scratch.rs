@@ -4,13 +4,12 @@
 //! a table was dropped. The range then ends earlier, and the next trial continues there.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
 
+use quorate_seal::ScratchPages;
 use quorate_volume::protocol::{Change, PageId, Record};
 
 use crate::agent::transfer::{PageTarget, TransferError};
@@ -18,13 +17,13 @@ use crate::agent::trial::share::{Share, checksum};
 
 /// Pages of a range. All calls block.
 pub(super) struct Scratch {
-    file: File,
+    file: ScratchPages,
     page_bytes: usize,
     pages_max: usize,
     range: Range<PageId>,
-    /// The offset of each page in the file. Other pages are all zeros.
-    offsets: BTreeMap<PageId, u64>,
-    /// Offsets of discarded pages.
+    /// The place of each page in the file. Other pages are all zeros.
+    places: BTreeMap<PageId, u64>,
+    /// Places of discarded pages.
     free: Vec<u64>,
 }
 
@@ -36,11 +35,11 @@ impl Scratch {
         pages_max: usize,
     ) -> Result<Scratch, TransferError> {
         Ok(Scratch {
-            file: tempfile::tempfile_in(folder)?,
+            file: ScratchPages::new(tempfile::tempfile_in(folder)?),
             page_bytes,
             pages_max,
             range,
-            offsets: BTreeMap::new(),
+            places: BTreeMap::new(),
             free: Vec::new(),
         })
     }
@@ -50,8 +49,8 @@ impl Scratch {
         let mut bytes = vec![0; self.page_bytes];
         let zeros = bytes.clone();
         let mut sums = BTreeMap::new();
-        for (page, offset) in &self.offsets {
-            self.file.read_exact_at(&mut bytes, *offset)?;
+        for (page, place) in &self.places {
+            self.file.read(*place, &mut bytes)?;
             if bytes != zeros {
                 sums.insert(*page, checksum(&bytes));
             }
@@ -61,30 +60,30 @@ impl Scratch {
     }
 
     fn write(&mut self, page: PageId, bytes: &[u8]) -> Result<(), TransferError> {
-        if let Some(offset) = self.offset_for(page) {
-            self.file.write_all_at(bytes, offset)?;
+        if let Some(place) = self.place_for(page) {
+            self.file.write(place, bytes.to_vec())?;
         }
         Ok(())
     }
 
     /// Finds room for a page. None if the page lies outside the range, or the range ends before it for lack of room.
-    fn offset_for(&mut self, page: PageId) -> Option<u64> {
+    fn place_for(&mut self, page: PageId) -> Option<u64> {
         if !self.range.contains(&page) {
             return None;
         }
-        if let Some(offset) = self.offsets.get(&page) {
-            return Some(*offset);
+        if let Some(place) = self.places.get(&page) {
+            return Some(*place);
         }
-        if self.offsets.len() >= self.pages_max {
-            let last = self.offsets.last_key_value().map(|(last, _)| *last);
+        if self.places.len() >= self.pages_max {
+            let last = self.places.last_key_value().map(|(last, _)| *last);
             self.range.end = last.map_or(page, |last| last.max(page));
-            // The page itself has no offset to give up, if it is the highest.
-            self.free.push(self.offsets.remove(&self.range.end)?);
+            // The page itself has no place to give up, if it is the highest.
+            self.free.push(self.places.remove(&self.range.end)?);
         }
-        let end = (self.offsets.len() * self.page_bytes) as u64;
-        let offset = self.free.pop().unwrap_or(end);
-        self.offsets.insert(page, offset);
-        Some(offset)
+        let end = self.places.len() as u64;
+        let place = self.free.pop().unwrap_or(end);
+        self.places.insert(page, place);
+        Some(place)
     }
 }
 
@@ -100,15 +99,17 @@ impl PageTarget for Scratch {
     fn apply(&mut self, record: Record) -> Result<(), TransferError> {
         let page = record.page;
         if record.change == Change::Discard {
-            self.free.extend(self.offsets.remove(&page));
+            self.free.extend(self.places.remove(&page));
             return Ok(());
         }
         if record.change == Change::Mark || !self.range.contains(&page) {
             return Ok(());
         }
         let mut bytes = BytesMut::zeroed(self.page_bytes);
-        if let (Change::Spans(_), Some(offset)) = (&record.change, self.offsets.get(&page)) {
-            self.file.read_exact_at(&mut bytes, *offset)?;
+        if let (Change::Spans(_) | Change::CompressedSpans(_), Some(place)) =
+            (&record.change, self.places.get(&page))
+        {
+            self.file.read(*place, &mut bytes)?;
         }
         if !record.change.apply(&mut bytes) {
             let lsn = record.header.lsn;
@@ -177,7 +178,7 @@ mod tests {
                 prop_assert!(change.apply(bytes));
                 scratch.apply(record(page, change)).unwrap();
             }
-            prop_assert!(scratch.file.metadata().unwrap().len() <= (pages_max * PAGE_BYTES) as u64);
+            prop_assert!(scratch.file.file().metadata().unwrap().len() <= (pages_max * PAGE_BYTES) as u64);
             let share = scratch.into_share().unwrap();
             prop_assert!(share.range.end.0 >= first + pages_max as u64);
             prop_assert!(pages_max < 12 || share.range.end == END);

@@ -3,11 +3,12 @@
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
 use quorate_rds::clusters::model::{
-    Attempt, ClusterBackup, ClusterSnapshot, LogChain, LogRun, RunOf, SnapshotImage,
+    Attempt, Capacity, ClusterBackup, ClusterSnapshot, LogChain, LogRun, Pause, RunOf,
+    SERVERLESS_CLASS, Scaling, SnapshotImage,
 };
 use quorate_rds::clusters::records;
-use quorate_rds::model::Desired;
 use quorate_rds::model::SnapshotStatus;
+use quorate_rds::model::{Desired, MemberState};
 use quorate_volume::protocol::Lsn;
 
 use super::region::Region;
@@ -282,4 +283,34 @@ async fn a_trial_ends_without_an_event_before_the_backups_of_its_cluster_go() {
     let backup = region.backup().await.record;
     assert!(!backup.going.is_empty() && backup.trials.running.is_none());
     assert!(!region.told().iter().any(|told| told.contains("trial")));
+}
+
+#[tokio::test]
+async fn a_paused_writer_resumes_only_if_its_last_records_never_reach_the_archive() {
+    for (archived_until, resumes) in [(ago(0), false), (ago(2), true)] {
+        let region = Region::backed_up().await;
+        region.decide().await;
+        region.take(&region.bases()[0].id, 50, 0).await;
+        region
+            .change_backup(|backup| backup.chains[0].until = archived_until)
+            .await;
+        region
+            .change(|cluster| {
+                cluster.settings.scaling = Some(Scaling {
+                    min: Capacity(0),
+                    max: Capacity::STEP,
+                    pause_after_s: 300,
+                });
+                let writer = cluster.members.get_mut("m1").unwrap();
+                writer.class = SERVERLESS_CLASS.into();
+                (writer.pause, writer.state, writer.since) =
+                    (Some(Pause::Paused), MemberState::Stopped, ago(1));
+            })
+            .await;
+        region.decide().await;
+        assert_eq!(
+            region.cluster().await.record.asleep_since().is_none(),
+            resumes
+        );
+    }
 }

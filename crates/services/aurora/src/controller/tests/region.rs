@@ -42,6 +42,8 @@ pub(super) struct Region {
     pub(super) silent: BTreeMap<NodeId, Option<u64>>,
     /// Members whose engine ended for good at an epoch.
     pub(super) gave_up: BTreeMap<String, Epoch>,
+    /// Whether members report that they have had no client for long.
+    pub(super) is_idle: bool,
     /// The fault that every member's agent reports.
     pub(super) detail: Option<String>,
     /// Copies of group 0 that are not filled.
@@ -101,6 +103,7 @@ impl Region {
                 version: "15.18".into(),
             }],
             volumes_refused: None,
+            knows_serverless: true,
             reads_packs: true,
             prepares_snapshots: true,
             describes_engines: true,
@@ -116,6 +119,7 @@ impl Region {
             away: BTreeMap::new(),
             silent: BTreeMap::new(),
             gave_up: BTreeMap::new(),
+            is_idle: false,
             detail: None,
             filling: BTreeSet::new(),
             backs_up: false,
@@ -210,6 +214,7 @@ impl Region {
             epoch: self.gave_up.get(id).copied().unwrap_or(cluster.epoch),
             gave_up: self.gave_up.contains_key(id),
             lag_ms: None,
+            is_idle: self.is_idle,
             detail: self.detail.clone(),
         }
     }

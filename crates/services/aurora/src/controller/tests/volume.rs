@@ -83,11 +83,14 @@ async fn grow_to(region: &Region, groups: u32, volume_format: u32) -> Option<Gro
         .resize(groups as usize - 1, stored.record.groups[0].clone());
     record.wanted_groups = groups;
     let known = NodeRecord {
+        reads_sealed: true,
         address: quorate_rds::clusters::fixture::address(1),
         voter: true,
         started_at: quorate_base::UnixMillis(0),
         version: String::new(),
         volume_format,
+        separates_replication: true,
+        refuses_encrypted: false,
     };
     let txn = Txn::new()
         .replace(&stored, &record)

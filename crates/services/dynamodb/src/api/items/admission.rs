@@ -12,11 +12,12 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::capacity::{Consumed, Units};
+use crate::api::usage::{Of, READ_UNITS, WRITE_UNITS};
 use crate::model::{
     Billing, GlobalIndex, IndexNumber, IndexStatus, Projection, TableRecord, Throughput,
 };
 use crate::routing::TableRoute;
-use crate::throttle::{Key, Limit, Limits, Side};
+use crate::throttle::{Key, Limit, Limits, Side, UNIT};
 
 /// AWS's "5 minutes (300 seconds) of unused read and write capacity".
 const BURST_S: u64 = 300;
@@ -28,6 +29,8 @@ const ON_DEMAND_BURST_S: u64 = 1;
 #[derive(Default)]
 pub(crate) struct Admitted {
     held: Vec<(Key, u64)>,
+    /// The table or index that a read is counted for, also without a limit.
+    read_of: Option<Of>,
 }
 
 /// Lets a read of the table (`IndexNumber::TABLE`) or of one of its global indexes in.
@@ -44,6 +47,7 @@ pub(crate) async fn read(
     let global = record.global_indexes.iter().find(|i| i.number == index);
     let throughput = global.map_or(&record.throughput, |index| &index.throughput);
     let mut gate = Gate::of(context, route, Side::Read);
+    gate.admitted.read_of = Some(Of::Index(record.number, index));
     let estimate = Units::read(0, strong).millis();
     gate.pass(index, throughput, || estimate).await?;
     Ok(gate.admitted)
@@ -77,6 +81,9 @@ pub(crate) async fn write(
 impl Admitted {
     /// Charges a read.
     pub(crate) fn settle_read(self, context: &Context<'_>, units: Units) {
+        if let Some(of) = self.read_of {
+            count(context, of, READ_UNITS, units);
+        }
         for (key, estimate) in self.held {
             let limits = &context.region.limits;
             limits.settle(key, estimate, units.millis());
@@ -99,6 +106,22 @@ impl Admitted {
     ) {
         let local = consumed.local.values();
         let own = local.fold(consumed.table, |sum, units| sum.plus(*units));
+        count(
+            context,
+            Of::Index(record.number, IndexNumber::TABLE),
+            WRITE_UNITS,
+            own,
+        );
+        for index in &record.global_indexes {
+            if let Some(units) = consumed.global.get(&index.name) {
+                count(
+                    context,
+                    Of::Index(record.number, index.number),
+                    WRITE_UNITS,
+                    *units,
+                );
+            }
+        }
         for (key, estimate) in self.held {
             let cost = if key.index == IndexNumber::TABLE {
                 own
@@ -111,6 +134,13 @@ impl Admitted {
             limits.settle(key, estimate, cost.millis());
         }
     }
+}
+
+fn count(context: &Context<'_>, of: Of, metric: &'static str, units: Units) {
+    context
+        .region
+        .usage
+        .count(of, metric, units.millis() as f64 / UNIT as f64);
 }
 
 /// Lets the actions of a transaction in, all or none.
@@ -170,6 +200,9 @@ struct Gate<'a> {
 
 impl<'a> Gate<'a> {
     fn of(context: &'a Context<'a>, route: &'a TableRoute, side: Side) -> Gate<'a> {
+        context
+            .first_table
+            .get_or_init(|| route.table.record.number);
         Gate {
             context,
             route,
@@ -205,6 +238,14 @@ impl<'a> Gate<'a> {
             self.admitted.held.push((key, estimate));
             return Ok(());
         }
+        let metric = if self.side == Side::Read {
+            "ReadThrottleEvents"
+        } else {
+            "WriteThrottleEvents"
+        };
+        region
+            .usage
+            .count(Of::Index(record.number, index), metric, 1.0);
         std::mem::take(&mut self.admitted).give_back(self.context);
         Err(refusal(record.billing, index))
     }

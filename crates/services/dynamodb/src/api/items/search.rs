@@ -190,7 +190,7 @@ fn parse(input: &mut SearchInput, kind: Kind) -> Result<Parsed, ApiError> {
     })
 }
 
-fn key_condition(
+pub(crate) fn key_condition(
     input: &mut SearchInput,
     source: &Source<'_>,
     placeholders: &mut Placeholders,

@@ -33,6 +33,7 @@ pub(crate) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>
     if found.table.record.is_strong() && TRANSACTIONS.contains(&context.operation) {
         return Err(ApiError::not_in_strong_mode("Transactions"));
     }
+    context.require_key(&found.table.record)?;
     Ok(found)
 }
 

@@ -155,7 +155,7 @@ impl Bill {
 ///
 /// # Errors
 /// `SerializationException` for a parameter that is no value at all.
-fn parse(member: &BatchStatementInput) -> Result<Result<Statement, ApiError>, ApiError> {
+pub(super) fn parse(member: &BatchStatementInput) -> Result<Result<Statement, ApiError>, ApiError> {
     let mut values: Vec<AttributeValue> = Vec::new();
     for parameter in member.parameters.iter().flatten() {
         match read_value(parameter.to_string().as_bytes()) {

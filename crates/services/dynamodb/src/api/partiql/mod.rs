@@ -8,6 +8,7 @@ mod call;
 mod execute;
 mod input;
 mod order;
+pub(super) mod rights;
 mod select;
 mod token;
 mod transaction;

@@ -97,7 +97,7 @@ pub(super) fn one_item(
         .ok_or_else(|| ApiError::validation(unnamed))
 }
 
-fn plan(condition: &Condition, keys: &KeySchema) -> Result<KeyPlan, ApiError> {
+pub(super) fn plan(condition: &Condition, keys: &KeySchema) -> Result<KeyPlan, ApiError> {
     let names = |of: &[(String, _)]| of.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
     Ok(plan_keys(
         condition,

@@ -10,7 +10,7 @@ use crate::api::constraints::Body;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 
-pub(crate) use names::{VIEW_TYPES, label, stream_arn, view_name, view_of};
+pub(crate) use names::{VIEW_TYPES, iterated_stream, label, stream_arn, view_name, view_of};
 
 /// Runs an operation and returns the answer's body.
 pub(crate) async fn dispatch(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {

@@ -9,7 +9,7 @@ use quorate_dynamo_store::{PartitionId, Sequence, ShardId, TapId};
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;
-use crate::model::{Stream, StreamView};
+use crate::model::{Stream, StreamView, name_of};
 
 /// In the order of AWS's model, in which the lower bit of a place stands for new images, the upper one for old ones.
 pub(crate) const VIEW_TYPES: [&str; 4] =
@@ -29,11 +29,25 @@ pub(crate) fn view_of(name: &str) -> StreamView {
 }
 
 pub(crate) fn label(stream: &Stream) -> String {
-    UnixMillis(stream.tap.0).to_iso8601().replace('Z', "")
+    label_of(stream.tap)
+}
+
+fn label_of(tap: TapId) -> String {
+    UnixMillis(tap.0).to_iso8601().replace('Z', "")
 }
 
 pub(crate) fn stream_arn(context: &Context<'_>, table: &str, stream: &Stream) -> String {
     format!("{}/stream/{}", context.table_arn(table), label(stream))
+}
+
+/// The ARN of the stream that a shard iterator reads.
+pub(crate) fn iterated_stream(context: &Context<'_>, iterator: &str) -> Result<String, ApiError> {
+    let ShardIterator { table, tap, .. } = ShardIterator::read(iterator, UnixMillis::now())?;
+    Ok(format!(
+        "{}/stream/{}",
+        context.table_arn(name_of(&table)),
+        label_of(tap)
+    ))
 }
 
 /// The Kinesis adapter reads the second part as a time.

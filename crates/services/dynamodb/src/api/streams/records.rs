@@ -129,6 +129,7 @@ async fn read(
     table: &TableRecord,
     asked: ShardRead,
 ) -> Result<(ChangePage, bool), ApiError> {
+    context.require_key(table)?;
     let number = PartitionNumber(asked.shard.partition.0);
     let partition = context
         .catalog()

@@ -1,4 +1,4 @@
-//! `PutResourcePolicy`, `GetResourcePolicy` and `DeleteResourcePolicy`. Policies are kept and not evaluated.
+//! `PutResourcePolicy`, `GetResourcePolicy` and `DeleteResourcePolicy`.
 
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ pub(super) async fn put(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
     let fields = body.fields();
     let policy = fields.string("Policy")?;
     let expected = fields.string("ExpectedRevisionId")?;
-    // Policies are not evaluated: nobody can lose access by one.
+    // No policy binds an administrator's key, so one can always be removed.
     fields.boolean("ConfirmRemoveSelfResourceAccess")?;
     let mut violations = Violations::new();
     violations.required(&Place::of("Policy"), policy);

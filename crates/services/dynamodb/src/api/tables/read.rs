@@ -45,7 +45,8 @@ pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<V
         return Err(error);
     };
     context.region.figures.refresh(name).await;
-    let table = table_description(context, name, &read.record);
+    let mut table = table_description(context, name, &read.record);
+    context.show_key_lock(&read.record, &mut table)?;
     Ok(json!({ "Table": table }))
 }
 

@@ -58,6 +58,7 @@ async fn switch(
     enabled: bool,
 ) -> Result<(), Attempt> {
     let read = context.table(name).await?;
+    context.require_key(&read.record)?;
     let ttl = switched(
         name,
         &read.record,

@@ -46,14 +46,39 @@ pub(crate) fn reserve(context: &Context<'_>, wanted: u16) -> Result<EndpointAddr
 }
 
 impl Plan {
-    fn cache(self, context: &Context<'_>, hides_config: bool) -> Result<Cache> {
+    /// The main endpoint, and the reader endpoint of a cache that has one.
+    fn reserve_endpoints(
+        &self,
+        context: &Context<'_>,
+    ) -> Result<(EndpointAddress, Option<EndpointAddress>)> {
+        let wanted = self.settings.port_asked;
+        let main = reserve(context, wanted)?;
+        if !self.settings.is_serverless() {
+            let has_reader =
+                self.kind == CacheKind::ReplicationGroup && !self.settings.cluster_mode;
+            return Ok((
+                main,
+                has_reader.then(|| reserve(context, wanted)).transpose()?,
+            ));
+        }
+        match context.region.ports.reserve(main.with_port(wanted + 1)) {
+            Some(reader) if reader.host == main.host => Ok((main, Some(reader))),
+            // One name must lead to both ports. Port 0 asks for one of the range, which is on the shared address.
+            _ => Ok((reserve(context, 0)?, Some(reserve(context, 0)?))),
+        }
+    }
+
+    fn cache(mut self, context: &Context<'_>, hides_config: bool) -> Result<Cache> {
+        context.bind_key(&mut self.settings)?;
         let now = UnixMillis::now();
         let wanted = self.settings.port_asked;
-        let endpoint = reserve(context, wanted)?;
-        let grouped = self.kind == CacheKind::ReplicationGroup;
-        let reader = (grouped && !self.settings.cluster_mode)
-            .then(|| reserve(context, wanted))
-            .transpose()?;
+        let (endpoint, reader) = self.reserve_endpoints(context)?;
+        if let Some(serverless) = &mut self.settings.serverless {
+            serverless.host = context
+                .region
+                .endpoint_host
+                .choose(endpoint, context.called);
+        }
         let mut shards = BTreeMap::new();
         for (shard_number, planned) in (1..).zip(self.shards) {
             let mut shard = Shard {
@@ -66,6 +91,7 @@ impl Plan {
                 // A lone node is reached by the main endpoint.
                 let at = match self.kind {
                     CacheKind::LoneNode => endpoint,
+                    _ if self.settings.is_serverless() => endpoint,
                     _ => reserve(context, wanted)?,
                 };
                 let member = Member::asked(at, zone, now);
@@ -101,6 +127,7 @@ impl Plan {
             pending_reboot: false,
             tags: self.tags,
             hides_config,
+            is_key_locked: false,
         })
     }
 }
@@ -111,16 +138,36 @@ pub(crate) async fn write_new(
     id: &str,
     plan: Plan,
 ) -> Result<Stored<Cache>> {
-    require_free(context, id, plan.kind).await?;
+    write_new_telling(context, id, plan, &[]).await
+}
+
+/// As [`write_new`], with the sentences of events about the cache.
+pub(crate) async fn write_new_telling(
+    context: &Context<'_>,
+    id: &str,
+    plan: Plan,
+    notices: &[String],
+) -> Result<Stored<Cache>> {
+    let kind = match plan.kind {
+        _ if plan.settings.is_serverless() => Kind::ServerlessCache,
+        CacheKind::ReplicationGroup => Kind::ReplicationGroup,
+        CacheKind::LoneNode | CacheKind::Memcached => Kind::CacheCluster,
+    };
+    require_free(context, id, kind).await?;
+    if plan.settings.is_encrypted_at_rest()
+        && let Some(why) = quorate_folders::refusal(context.catalog().view())?
+    {
+        return crate::api::error::refused(why);
+    }
     let hides_config = Engines::read(context).await?.hide_config(context);
     let cache = plan.cache(context, hides_config)?;
     let address = context.region.endpoint_address;
     let endpoints = decide_endpoints(id, &cache, &Sights::new(), &BTreeMap::new(), address);
     let revision: Revision = retry(|| async {
-        require_free(context, id, cache.kind).await?;
+        require_free(context, id, kind).await?;
         let mut txn = hold_references(context, &cache).await?.insert(id, &cache);
-        if let Some(notice) = substitution_notice(&cache.settings) {
-            txn = crate::events::tell(txn, UnixMillis::now(), id, &cache, &notice);
+        for notice in substitution_notice(&cache.settings).iter().chain(notices) {
+            txn = crate::events::tell(txn, UnixMillis::now(), id, &cache, notice);
         }
         let ports = PortTable::read(context.catalog()).await?;
         for (endpoint_id, endpoint) in &endpoints {
@@ -151,14 +198,10 @@ fn substitution_notice(settings: &Settings) -> Option<String> {
         .then(|| format!("{engine} {runs} runs in place of {told}, which no host has. `quorate engine add` installs other versions."))
 }
 
-async fn require_free(context: &Context<'_>, id: &str, kind: CacheKind) -> Result<()> {
+async fn require_free(context: &Context<'_>, id: &str, kind: Kind) -> Result<()> {
     if !Caches::read(context).await?.is_taken(id) {
         return Ok(());
     }
-    let kind = match kind {
-        CacheKind::ReplicationGroup => Kind::ReplicationGroup,
-        CacheKind::LoneNode | CacheKind::Memcached => Kind::CacheCluster,
-    };
     Err(ElastiCacheError::AlreadyExists(kind, id.to_owned()))
 }
 
@@ -173,6 +216,7 @@ async fn hold_references(context: &Context<'_>, cache: &Cache) -> Result<Txn> {
         let snapshot = read
             .filter(|snapshot| snapshot.record.status == SnapshotStatus::Available)
             .ok_or_else(|| ElastiCacheError::NotFound(Kind::Snapshot, name.clone()))?;
+        context.require_key(&snapshot.record.settings)?;
         txn = txn.hold(&snapshot);
     }
     Ok(txn)

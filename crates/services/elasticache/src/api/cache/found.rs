@@ -32,7 +32,10 @@ impl Caches {
 
     /// The replication groups.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &Stored<Cache>> {
-        let is_group = |cache: &&Stored<Cache>| cache.record.kind == CacheKind::ReplicationGroup;
+        let is_group = |cache: &&Stored<Cache>| {
+            cache.record.kind == CacheKind::ReplicationGroup
+                && !cache.record.settings.is_serverless()
+        };
         self.0.iter().filter(is_group)
     }
 
@@ -41,6 +44,14 @@ impl Caches {
         let mut groups = self.groups();
         let found = groups.find(|group| group.id.eq_ignore_ascii_case(name));
         found.ok_or_else(|| ElastiCacheError::NotFound(Kind::ReplicationGroup, name.to_owned()))
+    }
+
+    /// The serverless cache with this name.
+    pub(crate) fn serverless(&self, name: &str) -> Result<&Stored<Cache>> {
+        let found = self.all().find(|cache| {
+            cache.record.settings.is_serverless() && cache.id.eq_ignore_ascii_case(name)
+        });
+        found.ok_or_else(|| ElastiCacheError::NotFound(Kind::ServerlessCache, name.to_owned()))
     }
 
     /// The cache clusters.
@@ -65,6 +76,9 @@ impl Caches {
 
 fn clusters_of(stored: &Stored<Cache>) -> Vec<(String, ClusterRef<'_>)> {
     let cache = &stored.record;
+    if cache.settings.is_serverless() {
+        return Vec::new();
+    }
     if cache.kind != CacheKind::ReplicationGroup {
         let whole = ClusterRef {
             stored,

@@ -6,8 +6,8 @@ mod log_delivery;
 mod modify;
 mod request;
 
-pub(crate) use create::{Plan, ShardPlan, reserve, write_new};
+pub(crate) use create::{Plan, ShardPlan, reserve, write_new, write_new_telling};
 pub(crate) use found::{Caches, ClusterRef, member_id};
 pub(crate) use log_delivery::to_element as log_delivery_element;
-pub(crate) use modify::{change_settings, change_waiting, finish};
-pub(crate) use request::{new_settings, restore_source, zones_of};
+pub(crate) use modify::{change_settings, change_version, change_waiting, engine_asked, finish};
+pub(crate) use request::{default_port, new_settings, restore_source, zones_of};

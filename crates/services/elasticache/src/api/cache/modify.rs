@@ -45,7 +45,14 @@ pub(crate) async fn change_waiting(
 ) -> Result<Option<Stored<ParameterGroup>>> {
     let engine = engine_asked(context, cache)?;
     let becomes = Some(engine).filter(|engine| *engine != cache.settings.engine);
-    change_version(context, cache, engine, becomes).await?;
+    change_version(
+        context,
+        cache,
+        engine,
+        becomes,
+        context.params.text("EngineVersion"),
+    )
+    .await?;
     let pending = &cache.pending;
     let version = pending
         .version_asked
@@ -58,14 +65,14 @@ pub(crate) async fn change_waiting(
 }
 
 /// Lets another version wait, or tells another one in place of that in force, which stands for it.
-async fn change_version(
+pub(crate) async fn change_version(
     context: &Context<'_>,
     cache: &mut Cache,
     engine: Engine,
     becomes: Option<Engine>,
+    asked: Option<&str>,
 ) -> Result<()> {
     let (settings, pending) = (&mut cache.settings, &mut cache.pending);
-    let asked = context.params.text("EngineVersion");
     if asked.is_none() && pending.engine == becomes {
         return Ok(());
     }
@@ -103,7 +110,7 @@ async fn change_version(
 
 /// The engine that the cache is to have: Redis may become Valkey, as its data and clients go on with that. An engine that
 /// waits for the maintenance window stays when none is named.
-fn engine_asked(context: &Context<'_>, cache: &Cache) -> Result<Engine> {
+pub(crate) fn engine_asked(context: &Context<'_>, cache: &Cache) -> Result<Engine> {
     let current = cache.settings.engine;
     let Some(asked) = context.params.text("Engine") else {
         return Ok(cache.pending.engine.unwrap_or(current));

@@ -7,9 +7,9 @@ use crate::api::cache::log_delivery;
 use crate::api::engines::{Engines, check_reads};
 use crate::api::members::table_of;
 use crate::api::parameter_group::{self, FoundGroup};
-use crate::api::{Context, ElastiCacheError, Kind, Result, check, refused, subnet_group};
+use crate::api::{Context, ElastiCacheError, Kind, Result, check, refused, snapshot, subnet_group};
 use crate::catalogue::{default_group, family_told, has_data_tiering};
-use crate::model::{CacheKind, Engine, Settings, Snapshot, SnapshotStatus};
+use crate::model::{CacheKind, Engine, Settings, Snapshot};
 
 /// Ports of AWS's defaults.
 const REDIS_PORT: u16 = 6379;
@@ -17,17 +17,27 @@ const MEMCACHED_PORT: u16 = 11_211;
 
 /// The snapshot that a new cache begins with, if the request names one.
 pub(crate) async fn restore_source(context: &Context<'_>) -> Result<Option<Stored<Snapshot>>> {
-    let Some(name) = context.params.text("SnapshotName") else {
-        return Ok(None);
+    let (kind, name) = match ["SnapshotName", "ServerlessCacheSnapshotName"]
+        .map(|name| context.params.text(name))
+    {
+        [None, None] => return Ok(None),
+        [Some(name), None] => (Kind::Snapshot, name),
+        [None, Some(name)] => (Kind::ServerlessSnapshot, name),
+        [Some(_), Some(_)] => {
+            return refused("Give either SnapshotName or ServerlessCacheSnapshotName.");
+        }
     };
-    let snapshot: Stored<Snapshot> = context.find(Kind::Snapshot, name).await?;
-    if snapshot.record.status != SnapshotStatus::Available {
-        return Err(ElastiCacheError::InvalidState(
-            Kind::Snapshot,
-            format!("Snapshot {} is not in available state.", snapshot.id),
-        ));
+    snapshot::find_available(context, kind, name)
+        .await
+        .map(Some)
+}
+
+/// The port that an engine has at AWS.
+pub(crate) fn default_port(engine: Engine) -> u16 {
+    match engine {
+        Engine::Redis | Engine::Valkey => REDIS_PORT,
+        Engine::Memcached => MEMCACHED_PORT,
     }
-    Ok(Some(snapshot))
 }
 
 /// The settings of a new cache of one node, checked; what the request leaves out is taken from `base`.
@@ -41,6 +51,7 @@ pub(crate) async fn new_settings(
     let node_type = params
         .text("CacheNodeType")
         .or(base.map(|base| base.node_type.as_str()))
+        .filter(|name| !name.is_empty())
         .ok_or_else(|| {
             ElastiCacheError::InvalidValue(String::from(
                 "The parameter CacheNodeType must be provided and must not be blank.",
@@ -71,10 +82,7 @@ pub(crate) async fn new_settings(
             .window_hour
             .windows(daily, weekly, check::WINDOW_MINUTES_MIN);
     let (snapshot_window, maintenance_window) = check::windows(&daily, &weekly)?;
-    let port = match engine {
-        Engine::Redis | Engine::Valkey => REDIS_PORT,
-        Engine::Memcached => MEMCACHED_PORT,
-    };
+    let port = default_port(engine);
     let mut settings = Settings {
         engine,
         version_asked,

@@ -150,7 +150,7 @@ async fn add_groups(context: &Context<'_>, settings: &mut Settings, add: Vec<&st
 }
 
 /// Checks that there is one user group, and that it is of the engine.
-async fn check_groups(
+pub(crate) async fn check_groups(
     context: &Context<'_>,
     engine: Engine,
     groups: Vec<&str>,
@@ -162,7 +162,7 @@ async fn check_groups(
     let fits = group.record.engine == engine || engine == Engine::Valkey;
     if !fits {
         return refused(format!(
-            "User group {} has engine {}, but the replication group has engine {engine}.",
+            "User group {} has engine {}, but the cache has engine {engine}.",
             group.id, group.record.engine
         ));
     }

@@ -147,6 +147,9 @@ pub(crate) async fn commit(
     stored: &Stored<Cache>,
     cache: Cache,
 ) -> Result<Stored<Cache>> {
+    if cache.desired == Desired::Running {
+        context.require_key(&cache.settings)?;
+    }
     let revision = context.commit(txn.replace(stored, &cache)).await?;
     Ok(Stored {
         id: stored.id.clone(),

@@ -9,6 +9,7 @@ mod replicas;
 mod shape;
 mod shards;
 
+pub(crate) use auth::check_groups;
 pub(crate) use create::create;
 pub(crate) use lifecycle::{commit, deleted};
 pub(crate) use lifecycle::{delete, describe, test_failover};

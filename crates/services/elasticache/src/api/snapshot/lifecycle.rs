@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{Stored, Txn, retry};
+use quorate_wire::members::Table;
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::read_tags;
 
@@ -13,8 +14,8 @@ use crate::api::replication_group::commit;
 use crate::api::snapshot::shape;
 use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused, tags};
 use crate::model::{
-    Cache, CacheKind, MemberNumber, Order, ShardNumber, Snapshot, SnapshotSource, SnapshotStatus,
-    Status,
+    Cache, CacheKind, MemberNumber, Order, Settings, ShardNumber, Snapshot, SnapshotSource,
+    SnapshotStatus, Status,
 };
 
 /// Snapshots of one answer.
@@ -48,6 +49,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
             snapshot.taken_from = source(stored, member);
         }
         SNAPSHOTS.set(&context.request(), &mut snapshot.settings)?;
+        context.bind_key(&mut snapshot.settings)?;
         if stored.record.status != Status::Available {
             let why = format!("Cache {} is not in available state.", stored.id);
             return Err(ElastiCacheError::InvalidState(kind, why));
@@ -90,8 +92,9 @@ pub(crate) async fn intent(
     kind: Kind,
     name: &str,
 ) -> Result<(String, Snapshot)> {
+    context.require_key(&stored.record.settings)?;
     let cache = &stored.record;
-    if cache.kind == CacheKind::Memcached {
+    if !cache.has_snapshots() {
         return Err(ElastiCacheError::SnapshotNotSupported);
     }
     if matches!(
@@ -103,7 +106,7 @@ pub(crate) async fn intent(
             format!("Cache {} has no data for a snapshot yet.", stored.id),
         ));
     }
-    let id = free_name(context, "SnapshotName", name).await?;
+    let id = free_name(context, kind_of(&cache.settings), "SnapshotName", name).await?;
     let snapshot = Snapshot {
         cache: stored.id.clone(),
         resource_id: cache.resource_id.clone(),
@@ -117,6 +120,7 @@ pub(crate) async fn intent(
         takers: BTreeMap::new(),
         tags: cache.tags.clone(),
         taken_from: None,
+        export_to: None,
         cache_created_at: Some(cache.created_at),
     };
     Ok((id, snapshot))
@@ -128,6 +132,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let page = PageRequest::read_within(params, PAGE_MAX)?;
     let with_groups = context.params.flag("ShowNodeGroupConfig")?;
     let mut snapshots: Vec<Stored<Snapshot>> = context.list().await?;
+    snapshots.retain(|snapshot| !snapshot.record.settings.is_serverless());
     if let Some(name) = params.text("SnapshotName") {
         snapshots.retain(|snapshot| snapshot.id.eq_ignore_ascii_case(name));
         if snapshots.is_empty() {
@@ -167,14 +172,24 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 
 /// `CopySnapshot`.
 pub(crate) async fn copy(context: &Context<'_>) -> Reply {
-    let params = &context.params;
-    let source = params.required("SourceSnapshotName")?;
-    let target = params.required("TargetSnapshotName")?;
+    let (id, snapshot) = begin_copy(context, Kind::Snapshot, SNAPSHOTS, "SnapshotName").await?;
+    Ok(vec![shape::to_element(context, &id, &snapshot, true)])
+}
+
+/// Writes the record of a copy. The request names both snapshots by `member`, after `Source` and `Target`.
+pub(crate) async fn begin_copy(
+    context: &Context<'_>,
+    kind: Kind,
+    table: &Table,
+    member: &str,
+) -> Result<(String, Snapshot)> {
+    let (params, target_member) = (&context.params, format!("Target{member}"));
+    let source = params.required(&format!("Source{member}"))?;
+    let target = params.required(&target_member)?;
     let tags = read_tags(params)?;
     retry(|| async {
-        let stored = context.find::<Snapshot>(Kind::Snapshot, source).await?;
-        require_available(&stored)?;
-        let id = free_name(context, "TargetSnapshotName", target).await?;
+        let stored = find_available(context, kind, source).await?;
+        let id = free_name(context, kind, &target_member, target).await?;
         let mut snapshot = stored.record.clone();
         snapshot.copied_from = Some(stored.id.clone());
         snapshot.source = SnapshotSource::Manual;
@@ -183,10 +198,11 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
         // The agent that makes the copy reads the shards from the source.
         snapshot.shards.clear();
         snapshot.tags = tags::inherited(&tags, snapshot.tags)?;
-        SNAPSHOTS.set(&context.request(), &mut snapshot.settings)?;
+        table.set(&context.request(), &mut snapshot.settings)?;
+        context.bind_key(&mut snapshot.settings)?;
         let txn = Txn::new().hold(&stored).insert(&id, &snapshot);
         context.commit(txn).await?;
-        Ok(vec![shape::to_element(context, &id, &snapshot, true)])
+        Ok((id, snapshot))
     })
     .await
 }
@@ -194,8 +210,18 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
 /// `DeleteSnapshot`.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     let name = context.params.required("SnapshotName")?;
+    let (id, snapshot) = begin_deletion(context, Kind::Snapshot, name).await?;
+    Ok(vec![shape::to_element(context, &id, &snapshot, true)])
+}
+
+/// Marks a snapshot that nobody reads as `deleting`.
+pub(crate) async fn begin_deletion(
+    context: &Context<'_>,
+    kind: Kind,
+    name: &str,
+) -> Result<(String, Snapshot)> {
     retry(|| async {
-        let stored = context.find::<Snapshot>(Kind::Snapshot, name).await?;
+        let stored = find(context, kind, name).await?;
         if stored.record.status != SnapshotStatus::Failed {
             require_available(&stored)?;
         }
@@ -209,7 +235,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         let user = copies.iter().find(is_copy).map(|copy| &copy.id);
         if let Some(user) = user.or(restoring.map(|cache| &cache.id)) {
             return Err(ElastiCacheError::InvalidState(
-                Kind::Snapshot,
+                kind,
                 format!("Snapshot {} is being read for {user}.", stored.id),
             ));
         }
@@ -217,24 +243,59 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         snapshot.status = SnapshotStatus::Deleting;
         let txn = Txn::new().replace(&stored, &snapshot);
         context.commit(txn).await?;
-        Ok(vec![shape::to_element(
-            context, &stored.id, &snapshot, true,
-        )])
+        Ok((stored.id, snapshot))
     })
     .await
 }
 
+/// The snapshot with this name. Serverless caches and other caches do not see each other's.
+pub(crate) async fn find(
+    context: &Context<'_>,
+    kind: Kind,
+    name: &str,
+) -> Result<Stored<Snapshot>> {
+    let stored = context.find::<Snapshot>(kind, name).await?;
+    match kind_of(&stored.record.settings) == kind {
+        true => Ok(stored),
+        false => Err(ElastiCacheError::NotFound(kind, name.to_owned())),
+    }
+}
+
+/// As [`find`], for a snapshot that is to be read.
+pub(crate) async fn find_available(
+    context: &Context<'_>,
+    kind: Kind,
+    name: &str,
+) -> Result<Stored<Snapshot>> {
+    let stored = find(context, kind, name).await?;
+    require_available(&stored)?;
+    context.require_key(&stored.record.settings)?;
+    Ok(stored)
+}
+
+fn kind_of(settings: &Settings) -> Kind {
+    match settings.is_serverless() {
+        true => Kind::ServerlessSnapshot,
+        false => Kind::Snapshot,
+    }
+}
+
 fn require_available(stored: &Stored<Snapshot>) -> Result<()> {
-    if stored.record.status == SnapshotStatus::Available {
+    if stored.record.status == SnapshotStatus::Available && stored.record.export_to.is_none() {
         return Ok(());
     }
     Err(ElastiCacheError::InvalidState(
-        Kind::Snapshot,
+        kind_of(&stored.record.settings),
         format!("Snapshot {} is not in available state.", stored.id),
     ))
 }
 
-async fn free_name(context: &Context<'_>, parameter: &str, name: &str) -> Result<String> {
+async fn free_name(
+    context: &Context<'_>,
+    kind: Kind,
+    parameter: &str,
+    name: &str,
+) -> Result<String> {
     let id = check::name(parameter, name)?;
     if id.len() > SNAPSHOT_NAME_CHARS_MAX {
         return invalid(format!(
@@ -242,7 +303,7 @@ async fn free_name(context: &Context<'_>, parameter: &str, name: &str) -> Result
         ));
     }
     if context.read::<Snapshot>(&id).await?.is_some() {
-        return Err(ElastiCacheError::AlreadyExists(Kind::Snapshot, id));
+        return Err(ElastiCacheError::AlreadyExists(kind, id));
     }
     Ok(id)
 }

@@ -3,4 +3,7 @@
 mod lifecycle;
 mod shape;
 
-pub(crate) use lifecycle::{copy, create, delete, describe, intent};
+pub(crate) use lifecycle::{
+    begin_copy, begin_deletion, copy, create, delete, describe, find, find_available, intent,
+};
+pub(crate) use shape::{source_word, status_word};

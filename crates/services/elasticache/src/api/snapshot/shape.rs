@@ -93,7 +93,7 @@ pub(super) fn cluster_of(snapshot: &Snapshot) -> Option<String> {
     Some(cluster.clone())
 }
 
-fn status_word(status: SnapshotStatus) -> &'static str {
+pub(crate) fn status_word(status: SnapshotStatus) -> &'static str {
     match status {
         SnapshotStatus::Creating => "creating",
         SnapshotStatus::Available => "available",
@@ -104,7 +104,7 @@ fn status_word(status: SnapshotStatus) -> &'static str {
     }
 }
 
-fn source_word(source: SnapshotSource) -> &'static str {
+pub(crate) fn source_word(source: SnapshotSource) -> &'static str {
     match source {
         SnapshotSource::Manual => "manual",
         SnapshotSource::Automated => "automated",

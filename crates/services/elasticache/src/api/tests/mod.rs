@@ -5,5 +5,6 @@ mod clusters;
 mod groups;
 mod recorded;
 mod replication_groups;
+mod serverless;
 mod snapshots;
 mod world;

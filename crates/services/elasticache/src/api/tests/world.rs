@@ -111,6 +111,7 @@ impl World {
                 sentinel,
                 hides_config: true,
                 has_fronts: true,
+                memory_bytes: Some(16 << 30),
             };
             let txn = Txn::new().insert(&format!("{zone}-1"), &host);
             catalog.commit(txn).await.unwrap();

@@ -13,7 +13,7 @@ use crate::api::user::users::{DEFAULT_USER, default_user, minimum_version, statu
 use crate::api::{
     Context, ElastiCacheError, Kind, Reply, Result, check, engines, invalid, refused,
 };
-use crate::model::{Auth, Engine, User, UserGroup, UserStatus};
+use crate::model::{Auth, Cache, Engine, User, UserGroup, UserStatus};
 
 const USERS_MAX: usize = 100;
 
@@ -110,9 +110,9 @@ pub(crate) async fn delete_group(context: &Context<'_>) -> Reply {
             return Err(ElastiCacheError::InvalidState(
                 Kind::UserGroup,
                 format!(
-                    "User group {} is in use by replication group(s) {}.",
+                    "User group {} is in use by the cache(s) {}.",
                     stored.id,
-                    users.join(", ")
+                    Vec::from_iter(users.iter().map(|cache| cache.id.as_str())).join(", ")
                 ),
             ));
         }
@@ -171,20 +171,32 @@ fn lower(ids: Vec<&str>) -> Vec<String> {
 }
 
 /// The caches whose clients are the group's users.
-fn users_of<'c>(caches: &'c Caches, group: &str) -> Vec<&'c str> {
+fn users_of<'c>(caches: &'c Caches, group: &str) -> Vec<&'c Stored<Cache>> {
     let of = |auth: &Auth| matches!(auth, Auth::Users(groups) if groups.iter().any(|g| g == group));
     let caches = caches.all().filter(|cache| of(&cache.record.settings.auth));
-    caches.map(|cache| cache.id.as_str()).collect()
+    caches.collect()
 }
 
-fn fields(context: &Context<'_>, id: &str, group: &UserGroup, caches: &[&str]) -> Vec<Element> {
+fn fields(
+    context: &Context<'_>,
+    id: &str,
+    group: &UserGroup,
+    caches: &[&Stored<Cache>],
+) -> Vec<Element> {
+    let ids = |serverless| {
+        caches
+            .iter()
+            .filter(move |cache| cache.record.settings.is_serverless() == serverless)
+            .map(|cache| &cache.id)
+    };
     vec![
         Element::text("UserGroupId", id),
         Element::text("Status", status_word(group.status)),
         Element::text("Engine", group.engine),
         Element::texts("UserIds", "member", &group.users),
         Element::text("MinimumEngineVersion", minimum_version(group.engine)),
-        Element::texts("ReplicationGroups", "member", caches),
+        Element::texts("ReplicationGroups", "member", ids(false)),
+        Element::texts("ServerlessCaches", "member", ids(true)),
         Element::text("ARN", context.arn("usergroup", id)),
     ]
 }

@@ -12,7 +12,11 @@ use crate::model::Instance;
 
 /// Endpoints by their ids in the catalog.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Ways(Vec<(String, EndpointAddress)>);
+pub(super) struct Ways {
+    endpoints: Vec<(String, EndpointAddress)>,
+    /// The id by which policies name the instance, or the member's cluster.
+    pub(super) resource_id: String,
+}
 
 impl Ways {
     /// Those that lead to the member with this resource id; none where it takes no tokens.
@@ -25,7 +29,10 @@ impl Ways {
             let further = multi_az::endpoints(id, record).into_iter();
             let further = further.map(|(id, endpoint)| (id, endpoint.at));
             let ways = std::iter::once(own).chain(further).collect();
-            return Ok(record.settings.iam_authentication.then_some(Ways(ways)));
+            return Ok(record.settings.iam_authentication.then_some(Ways {
+                endpoints: ways,
+                resource_id: member.to_owned(),
+            }));
         }
         let clusters = catalog.view().list::<Cluster>()?;
         let mut clusters = clusters.iter();
@@ -42,7 +49,10 @@ impl Ways {
             .into_iter()
             .filter(|(endpoint, _)| !of_others.contains(endpoint))
             .map(|(endpoint, to)| (endpoint, to.at));
-        let ways = Ways(ways.collect());
+        let ways = Ways {
+            endpoints: ways.collect(),
+            resource_id: cluster.resource_id.clone(),
+        };
         cluster.settings.iam_authentication.then_some(ways)
     }
 
@@ -63,7 +73,7 @@ impl Ways {
                 .map(move |host| (host, port))
                 .collect::<Vec<_>>()
         };
-        self.0.iter().flat_map(of).collect()
+        self.endpoints.iter().flat_map(of).collect()
     }
 }
 
@@ -77,7 +87,9 @@ mod tests {
         let member = cluster.members["m2"].resource_id.clone();
         assert_eq!(Ways::to_member("c", &cluster, &member), None);
         cluster.settings.iam_authentication = true;
-        let Ways(ways) = Ways::to_member("c", &cluster, &member).unwrap();
+        let Ways {
+            endpoints: ways, ..
+        } = Ways::to_member("c", &cluster, &member).unwrap();
         let ids: Vec<&str> = ways.iter().map(|(id, _)| id.as_str()).collect();
         assert_eq!(ids, ["rds-cluster-ro:c", "rds-cluster:c", "rds:m2"]);
         assert_eq!(Ways::to_member("c", &cluster, "db-OTHER"), None);
@@ -88,7 +100,10 @@ mod tests {
         let region = "us-east-1".parse().unwrap();
         let shared = "10.0.0.1".parse().unwrap();
         let told = |at| {
-            let ways = Ways(vec![(member_endpoint_id("one"), at)]);
+            let ways = Ways {
+                endpoints: vec![(member_endpoint_id("one"), at)],
+                resource_id: String::new(),
+            };
             ways.told(&region, shared, &[String::from("db.example.com")])
         };
         let name = "one.quorate.us-east-1.rds.internal";

@@ -21,7 +21,6 @@ use crate::agent::laid_log::Layout;
 use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::mysql::snapshot::MysqlSource;
-use crate::agent::settings::prepare_folder;
 use crate::agent::snapshot::SnapshotError;
 use crate::agent::starts::{START_TIMEOUT, Start};
 use crate::agent::taking::{Source, Wanted};
@@ -140,7 +139,7 @@ impl InstanceEngine for Mysql {
         place: &MemberPaths,
         sums: &Checksums,
     ) -> Result<Comparison, StepError> {
-        prepare_folder(&member.host, place)?;
+        member.prepare_place(place)?;
         let (server, config) = member.aside_mysql(look, place)?;
         let running = server.launch(config, &admin_password()).await?;
         running.wait_ready(START_TIMEOUT).await?;

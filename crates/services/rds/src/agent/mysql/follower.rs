@@ -83,6 +83,10 @@ impl Member {
         if !is_replica {
             takeover.waits |= self.keep_mirror(look, server).await?;
         }
+        let wait = match state {
+            Some(state) if is_replica => state.wait(server).await?,
+            _ => None,
+        };
         let renewal = renewal.map(|why| format!("it is copied afresh: {why}"));
         self.tell(MemberReport {
             engine: EngineState::Following,
@@ -94,7 +98,8 @@ impl Member {
             takeover,
             detail: renewal
                 .or(trouble(state))
-                .or(self.starts.withheld.trouble()),
+                .or(self.starts.withheld.trouble())
+                .or(wait.map(|wait| wait.to_string())),
             data: self.data_report(),
         });
         if let Some(upstream) = &facts.upstream

@@ -11,7 +11,6 @@ use quorate_engines::{EngineError, wear_down};
 
 use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::agent::settings::prepare_folder;
 use crate::agent::snapshot::{SnapshotError, is_last_attempt, not_set_up};
 use crate::agent::taking::{Attempt, Source, Taken, Wanted};
 use crate::model::SnapshotObject;
@@ -31,7 +30,7 @@ impl MysqlSource {
         server: Arc<RunningMysql>,
         wanted: &Wanted<'_>,
     ) -> Result<MysqlSource, SnapshotError> {
-        prepare_folder(&member.host, wanted.place)?;
+        member.prepare_place(wanted.place)?;
         let (aside, config) = member.aside_mysql(look, wanted.place).map_err(not_set_up)?;
         let to = CopyPlace {
             server: aside,

@@ -23,7 +23,6 @@ use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::postgres::leader::keep_slots;
 use crate::agent::postgres::snapshot::PostgresSource;
-use crate::agent::settings::prepare_folder;
 use crate::agent::snapshot::{SnapshotError, is_last_attempt};
 use crate::agent::starts::{START_TIMEOUT, Start};
 use crate::agent::taking::{Source, Wanted};
@@ -147,7 +146,7 @@ impl InstanceEngine for Postgres {
         place: &MemberPaths,
         sums: &Checksums,
     ) -> Result<Comparison, StepError> {
-        prepare_folder(&member.host, place)?;
+        member.prepare_place(place)?;
         let (server, config, _) = member.aside_postgres(look, place).await?;
         let running = server.start(config, None, START_TIMEOUT).await?;
         // First, as the check changes the data.

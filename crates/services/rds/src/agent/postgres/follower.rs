@@ -8,7 +8,8 @@ use tokio::net::TcpStream;
 
 use quorate_control::Progress;
 use quorate_engines::postgres::{
-    RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, follower_lag, pending_restart,
+    FollowerLag, RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, follower_lag,
+    pending_restart,
 };
 use quorate_engines::{MemberRole, StopMode};
 
@@ -24,6 +25,18 @@ use crate::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
 use crate::model::{EngineState, MemberReport, MemberState, Role, Takeover};
 
 impl Member {
+    /// The age of the last applied commit includes the time for which the source was idle before the lag began.
+    fn lag_ms(&mut self, lag: FollowerLag) -> Option<u64> {
+        if lag.streaming && lag.bytes == 0 {
+            self.caught_up_at = Some(Instant::now());
+        }
+        let behind_for = self
+            .caught_up_at
+            .filter(|_| lag.streaming)
+            .map(|at| at.elapsed().as_secs_f64());
+        lag.seconds.into_iter().chain(behind_for).map(millis).min()
+    }
+
     /// One round: follow the right upstream, with the right parameters, and say how far behind.
     pub(super) async fn supervise_postgres_follower(
         &mut self,
@@ -38,18 +51,20 @@ impl Member {
         let streaming = lag.is_some_and(|lag| lag.streaming);
         self.watch_data(look).await;
         self.storage_full = self.follower_lacks_room(facts);
+        let lag_ms = lag.and_then(|lag| self.lag_ms(lag));
         self.tell(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
             streaming,
             lag_bytes: lag.map(|lag| lag.bytes),
-            lag_ms: lag.and_then(|lag| lag.seconds).map(millis),
+            lag_ms,
             storage_full: self.storage_full,
             detail: self
                 .tries
                 .trouble
                 .clone()
-                .or(self.starts.withheld.trouble()),
+                .or(self.starts.withheld.trouble())
+                .or_else(|| Some(lag?.wait?.to_string())),
             data: self.data_report(),
             takeover: Takeover::default(),
         });

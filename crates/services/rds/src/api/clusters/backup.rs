@@ -6,7 +6,7 @@ use quorate_control::Stored;
 use quorate_volume::protocol::Lsn;
 
 use crate::api::{Context, Result, moment};
-use crate::clusters::backup::{bases_of, restorable_to};
+use crate::clusters::backup::{bases_of, chains_at, restorable_to};
 use crate::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot, RestoreSource};
 
 /// Backups and snapshots of all clusters.
@@ -52,7 +52,14 @@ impl Backups {
             Some(backup) => {
                 let bases = self.bases(record);
                 let days = record.settings.backup_retention_days;
-                decide_restore(&backup.record.chains, &bases, days, to, UnixMillis::now())
+                let now = UnixMillis::now();
+                decide_restore(
+                    &chains_at(record, &backup.record, now),
+                    &bases,
+                    days,
+                    to,
+                    now,
+                )
             }
         };
         let RestorePlan { base, runs, groups } =

@@ -10,6 +10,7 @@ pub(crate) mod member;
 pub(crate) mod multi_az;
 pub(crate) mod parameter_group;
 pub(crate) mod restore;
+pub(crate) mod serverless;
 pub(crate) mod snapshot;
 pub(crate) mod unavailable;
 

@@ -8,6 +8,7 @@ use crate::api::filter::Filters;
 use crate::api::instance::StorageType;
 use crate::api::{Context, Reply};
 use crate::catalogue::{ApiEngine, InstanceClass, all_classes, matches_version};
+use crate::clusters::model::Capacity;
 
 /// The largest page that AWS gives of orderable options.
 const ORDERABLE_RECORDS_MAX: i64 = 10_000;
@@ -24,7 +25,12 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         && params.boolean("Vpc")? != Some(false)
         && params.admits("AvailabilityZoneGroup", context.region.name.as_str());
     let mut options = Vec::new();
-    let classes = all_classes();
+    let mut classes = all_classes();
+    classes.extend(
+        engine
+            .is_some_and(ApiEngine::is_clusters)
+            .then(|| Capacity::STEP.class()),
+    );
     let versions = engine.into_iter().filter(|_| fits);
     let versions = versions.flat_map(|engine| {
         let versions = engines.offered(engine, params.text("EngineVersion"));

@@ -97,6 +97,11 @@ fn version_element(
             "DBParameterGroupFamily",
             format!("{}{}", engine.name(), major(engine, version)),
         )
+        .with_all(
+            engine
+                .is_clusters()
+                .then(crate::api::clusters::serverless::support),
+        )
         .field("DBEngineDescription", engine.described())
         .field(
             "DBEngineVersionDescription",

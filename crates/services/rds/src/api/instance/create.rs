@@ -76,6 +76,11 @@ pub(crate) async fn insert(
     instance: &Instance,
     txn: Txn,
 ) -> Reply {
+    if instance.settings.storage_encrypted
+        && let Some(why) = quorate_folders::refusal(context.catalog().view())?
+    {
+        return crate::api::error::refused(why);
+    }
     let fleet = fleet_without(context, id).await?;
     let txn = hold_groups(context, txn, &instance.settings).await?;
     let protocol = protocol_of(&instance.settings.engine_version);
@@ -142,7 +147,7 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
     let (engine_version, version_asked) = version(context, &engines, engine).await?;
     let program = Program::of_version(&engine_version);
     check::license(params, &engine_version)?;
-    let master = master(params, program, context.secret_kind())?;
+    let master = master(context, program, context.secret_kind())?;
     let db_name = params.text("DBName");
     db_name
         .map(|name| check::db_name(program, name))
@@ -250,10 +255,11 @@ pub(crate) struct Master {
 }
 
 /// Name and password of the master user of a new `db` or `cluster`.
-pub(crate) fn master(params: &Params<'_>, program: Program, kind: &str) -> Result<Master> {
+pub(crate) fn master(context: &Context<'_>, program: Program, kind: &str) -> Result<Master> {
+    let params = &context.params;
     let username = given(params, "MasterUsername")?;
     check::master_username(program, username)?;
-    let secret = NewSecret::asked(params, kind, username)?;
+    let secret = NewSecret::asked(context, kind, username)?;
     let verifier = if let Some(secret) = &secret {
         secret.verifier(program)
     } else {

@@ -5,7 +5,7 @@ use quorate_control::{Stored, Txn, retry};
 use crate::api::instance::fleet::Fleet;
 use crate::api::instance::lifecycle::write;
 use crate::api::{Context, RdsError, Reply, Result, refused, snapshot};
-use crate::model::{Desired, Instance, InstanceBackup, Retained, Status};
+use crate::model::{Desired, Instance, InstanceBackup, KeyLock, Retained, Status};
 
 /// `DeleteDBInstance`. One that is to leave a snapshot goes once that is taken.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
@@ -100,7 +100,7 @@ fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&str>) -> Resu
         }
         _ => {}
     }
-    if instance.settings.deletion_protection {
+    if instance.settings.deletion_protection && KeyLock::keeps_protection(instance.key_lock) {
         return refused(
             "Cannot delete protected DB Instance, please disable deletion protection and try again.",
         );

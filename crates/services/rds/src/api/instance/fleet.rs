@@ -61,7 +61,7 @@ impl Fleet {
         if instance.status == Status::Available && is_backed_up {
             return "backing-up";
         }
-        instance.status.as_str()
+        instance.status_told()
     }
 
     /// The identifiers of an instance's replicas, and the ARNs of those in other regions.

@@ -98,6 +98,7 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
             )));
         }
         INSTANCES.set(&context.request, &mut instance.settings)?;
+        context.require_key(&instance.settings.recorded)?;
         instance.desired = Desired::Running;
         instance.status = Status::Starting;
         Ok(instance)

@@ -155,6 +155,7 @@ async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> 
 
 /// The settings of an instance that begins with what another one has: those of that one, with what the request overrides.
 pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -> Result<Settings> {
+    context.require_key(&source.recorded)?;
     let params = &context.params;
     let mut settings = Settings {
         master_secret: None,

@@ -1,11 +1,14 @@
 //! The members of requests about DB clusters and about the instances of Aurora's clusters.
 
 use quorate_wire::members::{
-    Row, Table, acted, flag, moot, number, only, recorded, refused, text, words,
+    Row, Table, acted, checked, flag, moot, number, only, recorded, refused, text, words,
 };
 
 use super::instances;
-use super::shared::{self, INSIGHTS_MODES, MONITORING_INTERVALS, SECURITY_GROUPS, SETS, class};
+use super::shared::{
+    self, INSIGHTS_MODES, MONITORING_INTERVALS, SECURITY_GROUPS, SETS, class, known_class,
+};
+use crate::clusters::model::SERVERLESS_CLASS;
 
 #[rustfmt::skip]
 const ACTIONS: &[(char, &str)] = &[
@@ -48,7 +51,7 @@ const AURORA_STORAGE: &[&str] = &["aurora", "aurora-iopt1"];
 
 #[rustfmt::skip]
 const CLUSTERS: &[Row] = &[
-    refused("AllowEngineModeChange ScalingConfiguration ServerlessV2ScalingConfiguration", SETS, "Serverless is not offered, so choose an instance class"),
+    refused("AllowEngineModeChange ScalingConfiguration", SETS, "Serverless v1 is not offered, so set ServerlessV2ScalingConfiguration"),
     refused("AssociatedRoles", "CSP", "engines do not call other services; AddRoleToDBCluster records a role"),
     recorded("AvailabilityZones", "CS"),
     refused("BacktrackWindow", SETS, "use RestoreDBClusterToPointInTime"),
@@ -63,13 +66,12 @@ const CLUSTERS: &[Row] = &[
     // The databases are those of the snapshot.
     moot("DatabaseName", "S"),
     refused("EnableGlobalWriteForwarding GlobalClusterIdentifier", "CM", "global databases are not offered, so leave it out"),
-    refused("EnableHttpEndpoint", "CM", "the Data API is not offered, so connect with a driver").shown_as("HttpEndpointEnabled"),
     refused("EnableInternetAccessGateway WithExpressConfiguration", SETS, "clients connect through the region's gateways, so leave it out"),
     refused("EnableLimitlessDatabase", "CM", "a cluster has one writer, so leave it out"),
     refused("EnableLocalWriteForwarding", "CM", "send writes to the cluster's endpoint"),
     // Endpoints are reached in one way, and no cluster is shared with the account.
     moot("EnableVPCNetworking IncludeShared", "CMSPL"),
-    only("EngineMode", SETS, &["provisioned"], "Serverless is not offered").shown(),
+    only("EngineMode", SETS, &["provisioned"], "Serverless v2 runs in that mode too").shown(),
     acted("NewDBClusterIdentifier", "M"),
     refused("OptionGroupName", SETS, "DB clusters have no option groups, so leave it out"),
     acted("Port", SETS),
@@ -89,9 +91,11 @@ const AURORA: &[Row] = &[
     refused("DBSubnetGroupName", "M", "restore the cluster into the other group"),
     words("DatabaseInsightsMode", "CM", INSIGHTS_MODES).or("standard").inherited().recorded().called("database insights mode"),
     acted("DeleteDBInstances", "D"),
+    flag("EnableHttpEndpoint", "CM").shown_as("HttpEndpointEnabled"),
     words("MonitoringInterval", SETS, MONITORING_INTERVALS).or("0").inherited().recorded().called("monitoring interval"),
     text("MonitoringRoleArn", SETS).inherited().recorded(),
     acted("ReplicationSourceIdentifier", "C"),
+    acted("ServerlessV2ScalingConfiguration", SETS),
     // AWS does not show the type `aurora`.
     text("StorageType", SETS).or("aurora").refusing(AURORA_STORAGE, "a cluster is stored in its volume").inherited().recorded().hidden(),
     refused("TagSpecifications", "CSP", "tag the cluster and set CopyTagsToSnapshot"),
@@ -104,10 +108,12 @@ const MULTI_AZ: &[Row] = &[
     refused("DBInstanceParameterGroupName", "M", "use DBClusterParameterGroupName"),
     // Its DB instances always go with it.
     moot("DeleteDBInstances", "D"),
+    refused("EnableHttpEndpoint", "CM", "only Aurora has the Data API, so connect with a driver").shown_as("HttpEndpointEnabled"),
     refused("MaxAllocatedStorage", SETS, "raise AllocatedStorage yourself"),
     refused("Port", "M", "The port of a Multi-AZ DB cluster cannot be modified."),
     refused("ReplicationSourceIdentifier", "C", "use CreateDBInstanceReadReplica"),
     only("RestoreType", "P", &["full-copy"], "only Aurora has clones"),
+    refused("ServerlessV2ScalingConfiguration", SETS, "only Aurora has Serverless, so choose an instance class"),
 ];
 
 /// Rows that refuse the settings of the cluster, with AWS's sentences.
@@ -139,6 +145,7 @@ const AURORA_INSTANCE: &[Row] = &[
     flag("CopyTagsToSnapshot", "CM").inherited().recorded(),
     // The cluster has the version, the secret, the snapshots and the backups.
     moot("AllowMajorVersionUpgrade DeleteAutomatedBackups EngineLifecycleSupport MasterUserSecretKmsKeyId SkipFinalSnapshot TagSpecifications", "CMD"),
+    checked("DBInstanceClass", "CM", |name| if name == SERVERLESS_CLASS { Ok(()) } else { known_class(name) }).inherited().pending(),
     refused("MultiAZ", "CM", "add a DB instance in another zone"),
     number("PromotionTier", "CM", 0, 15).or("1").called("promotion tier"),
     acted("StorageEncrypted", "C"),

@@ -46,6 +46,7 @@ holder!(ClusterSettings as it {
     "DBClusterParameterGroupName" => it.parameter_group,
     "DBSubnetGroupName" => it.subnet_group,
     "DatabaseName" => it.database_name,
+    "EnableHttpEndpoint" => it.http_endpoint,
     "DeletionProtection" => it.deletion_protection,
     "EnableIAMDatabaseAuthentication" => it.iam_authentication,
     "Engine" => it.engine,

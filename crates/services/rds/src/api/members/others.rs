@@ -6,7 +6,7 @@ use super::shared::PAGE;
 
 /// The tables that an action's name is enough to choose from.
 #[rustfmt::skip]
-pub static OTHERS: [Table; 10] = [
+pub static OTHERS: [Table; 11] = [
     Table::new("snapshots", &[
         ('C', "CreateDBSnapshot"), ('L', "DescribeDBSnapshots"), ('Y', "CopyDBSnapshot"), ('D', "DeleteDBSnapshot"),
         ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"),
@@ -23,7 +23,7 @@ pub static OTHERS: [Table; 10] = [
         // There is one account: it has all snapshots, and the option group of each.
         moot("IncludePublic IncludeShared", "Ll"), moot("CopyOptionGroup TagSpecifications", "Y"),
         // The source's ARN names its region, and the link proves who asks.
-        recorded("KmsKeyId", "Yy"), moot("PreSignedUrl SourceRegion", "Yy"),
+        acted("KmsKeyId", "Yy"), moot("PreSignedUrl SourceRegion", "Yy"),
         refused("SnapshotAvailabilityZone TargetCustomAvailabilityZone", "Y", "snapshots are in the region's archive, so leave it out"),
         only("SnapshotTarget", "Y", &["region"], "snapshots are in the region's archive"),
     ]]),
@@ -34,7 +34,7 @@ pub static OTHERS: [Table; 10] = [
         ('A', "StartDBInstanceAutomatedBackupsReplication"), ('Z', "StopDBInstanceAutomatedBackupsReplication"),
     ], &[&[
         acted("SourceDBInstanceArn", "*"), acted("BackupRetentionPeriod Tags", "A"),
-        recorded("KmsKeyId", "A"), moot("PreSignedUrl SourceRegion", "A"),
+        acted("KmsKeyId", "A"), moot("PreSignedUrl SourceRegion", "A"),
     ]]),
     Table::new("custom endpoints", &[
         ('C', "CreateDBClusterEndpoint"), ('L', "DescribeDBClusterEndpoints"), ('M', "ModifyDBClusterEndpoint"), ('D', "DeleteDBClusterEndpoint"),
@@ -78,6 +78,7 @@ pub static OTHERS: [Table; 10] = [
         // Nothing restarts, and the native fields are Oracle's and SQL Server's.
         moot("ApplyImmediately", "AZ"), moot("EngineNativeAuditFieldsIncluded", "A"),
     ]]),
+    Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted("ResourceArn", "E")]]),
     Table::new("event subscriptions", &[
         ('C', "CreateEventSubscription"), ('L', "DescribeEventSubscriptions"), ('M', "ModifyEventSubscription"), ('D', "DeleteEventSubscription"),
         ('I', "AddSourceIdentifierToSubscription"), ('I', "RemoveSourceIdentifierFromSubscription"),

@@ -22,11 +22,13 @@ const LIFECYCLES: &[&str] = &[
 
 /// The row of an instance class.
 pub(super) const fn class(name: &'static str) -> Row {
-    let known = |name: &str| match find_class(name) {
-        Some(_) => Ok(()),
-        None => Err(format!("Invalid DB Instance class: {name}")),
-    };
-    checked(name, SETS, known).inherited().pending()
+    checked(name, SETS, known_class).inherited().pending()
+}
+
+pub(super) fn known_class(name: &str) -> Result<(), String> {
+    find_class(name)
+        .map(drop)
+        .ok_or_else(|| format!("Invalid DB Instance class: {name}"))
 }
 
 #[rustfmt::skip]
@@ -46,11 +48,11 @@ pub(super) const ROWS: &[Row] = &[
     words("EngineLifecycleSupport", "CMSP", LIFECYCLES).or(LIFECYCLES[1]).recorded(),
     acted("EngineVersion", "CMS").shown(),
     acted(PAGE, "L"),
-    recorded("KmsKeyId", "CRSP").shown(),
+    acted("KmsKeyId", "CRSP").shown(),
     acted("ManageMasterUserPassword MasterUserPassword", "CM"),
     refused("ManageMasterUserPassword", "SP", "restore first, then modify the result"),
     only("MasterUserAuthenticationType", "CM", &["password"], "grant the master user IAM authentication in SQL"),
-    recorded("MasterUserSecretKmsKeyId", "CM"),
+    acted("MasterUserSecretKmsKeyId", "CM"),
     moot("MasterUserSecretKmsKeyId", "SP"),
     acted("MasterUsername", "C").shown(),
     only("NetworkType", SETS, &["IPV4"], "endpoints have IPv4 addresses").shown(),
@@ -60,7 +62,7 @@ pub(super) const ROWS: &[Row] = &[
     moot("PreSignedUrl SourceRegion", "CR"),
     acted("PreferredBackupWindow", "CMSPO").shown(),
     acted("PreferredMaintenanceWindow", "CM").shown(),
-    flag("StorageEncrypted", "C").inherited().recorded(),
+    flag("StorageEncrypted", "C").inherited(),
     acted("Tags", "CRSP"),
     acted("UseLatestRestorableTime", "P"),
 ];

@@ -22,6 +22,7 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     let tags = context.tags()?;
     retry(|| async {
         let (original, txn) = original(context, source).await?;
+        context.require_key(&original.settings.recorded)?;
         let id = read::free_id(context, TARGET, target).await?;
         let takes_tags = with_tags && tags.is_empty();
         let own_tags = if takes_tags { &original.tags } else { &tags };

@@ -41,6 +41,7 @@ pub(crate) async fn intent(
     (parameter, name): (&str, &str),
     tags: &[Tag],
 ) -> Result<(String, Snapshot, Txn)> {
+    context.require_key(&stored.record.settings.recorded)?;
     let instance = &stored.record;
     let id = read::free_id(context, parameter, name).await?;
     if instance.source.is_some() {

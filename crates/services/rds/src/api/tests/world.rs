@@ -162,6 +162,7 @@ impl World {
                     })
                     .collect(),
                 volumes_refused: None,
+                knows_serverless: true,
                 reads_packs: true,
                 prepares_snapshots: true,
                 describes_engines: true,

@@ -20,7 +20,7 @@ use crate::clusters::model::{
     ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgrades, CustomEndpoint,
     PendingClusterChanges,
 };
-use crate::model::{Desired, Tag};
+use crate::model::{Desired, KeyLock, Status, Tag};
 
 /// What a restored engine's master password counts as until its writer has given it the one of the record: that of the
 /// source may be another one, when it was changed at that moment.
@@ -87,6 +87,9 @@ pub struct Cluster {
     /// Upgrades to other major versions.
     #[serde(default, skip_serializing_if = "ClusterUpgrades::is_none")]
     pub upgrades: ClusterUpgrades,
+    /// Set while its KMS key keeps it stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_lock: Option<KeyLock>,
     /// The DB instances of the cluster, by DB instance identifier.
     pub members: BTreeMap<String, ClusterMember>,
 }
@@ -137,6 +140,32 @@ pub struct ClusterFailover {
 }
 
 impl Cluster {
+    /// Its status as users see it.
+    #[must_use]
+    pub fn status_told(&self) -> &'static str {
+        KeyLock::status(self.key_lock, self.status.as_str())
+    }
+
+    /// Has all engines stop.
+    pub(crate) fn stop(&mut self) {
+        (self.desired, self.status) = (Desired::Stopped, ClusterStatus::Stopping);
+        self.set_members(Status::Stopping);
+    }
+
+    /// Has all engines start.
+    pub(crate) fn start(&mut self) {
+        (self.desired, self.status) = (Desired::Running, ClusterStatus::Starting);
+        self.set_members(Status::Starting);
+    }
+
+    fn set_members(&mut self, status: Status) {
+        let members = self.members.values_mut();
+        for member in members.filter(|member| member.desired == super::MemberDesired::Running) {
+            member.status = status;
+            member.order = None;
+        }
+    }
+
     /// The writer's member.
     #[must_use]
     pub fn writer_member(&self) -> Option<&ClusterMember> {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::{EndpointAddress, Record};
 
+use crate::clusters::model::Pause;
 use crate::model::{MemberState, ParametersApplied, Recorded, Status, Tag};
 
 /// One DB instance of a cluster. Whether it writes stands in the cluster.
@@ -63,6 +64,9 @@ pub struct ClusterMember {
     /// What has no effect.
     #[serde(default)]
     pub recorded: Recorded,
+    /// Set while a serverless member is paused or resumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<Pause>,
 }
 
 /// Changes of a member that were accepted and are not in force (`PendingModifiedValues`).

@@ -10,6 +10,7 @@ mod member;
 mod parameter_group;
 mod report;
 mod restore;
+mod serverless;
 mod settings;
 mod snapshot;
 mod status;
@@ -32,6 +33,7 @@ pub use report::{
     VolumeReport, WriterReport, few_segments,
 };
 pub use restore::{ClusterRestore, RestoreSource};
+pub use serverless::{Capacity, Pause, SERVERLESS_CLASS, Scaling};
 pub use settings::{ClusterSettings, PendingClusterChanges};
 pub use snapshot::{ClusterSnapshot, SnapshotImage};
 pub use status::ClusterStatus;

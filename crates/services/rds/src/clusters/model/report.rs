@@ -26,6 +26,9 @@ pub struct AuroraMemberReport {
     pub gave_up: bool,
     /// For a reader: how far its view is behind the writer, in milliseconds; none when unknown.
     pub lag_ms: Option<u64>,
+    /// Whether it is serverless, and has had no connection for long enough to pause.
+    #[serde(default)]
+    pub is_idle: bool,
     /// What is being done, or what is wrong, in a sentence. One of the writer that begins with [`STORAGE_DETAIL`] goes to
     /// the cluster's detail: such a sentence must not change while what it tells stays.
     pub detail: Option<String>,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::ZoneName;
 use quorate_control::EndpointAddress;
 
-use crate::clusters::model::ClusterUpgrade;
+use crate::clusters::model::{ClusterUpgrade, Scaling};
 use crate::model::{PasswordVerifier, Recorded};
 
 /// The settings in force (those that wait stand in `PendingClusterChanges`).
@@ -55,6 +55,12 @@ pub struct ClusterSettings {
     /// The secret that has the master password, where RDS made it.
     #[serde(default)]
     pub master_secret: Option<String>,
+    /// `EnableHttpEndpoint`: whether the Data API serves it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub http_endpoint: bool,
+    /// The bounds of its serverless members.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scaling: Option<Scaling>,
     /// The settings that have no effect.
     #[serde(default)]
     pub recorded: Recorded,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::clusters::fixture::{NOW, address, cluster, node};
-use crate::clusters::model::CustomEndpointMembers;
+use crate::clusters::model::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
 
 fn at(member: &'static str, node: &'static NodeId, epoch: u64) -> At<'static> {
     At {

@@ -1,5 +1,7 @@
 //! One group's log against openraft's own cases, and what this one promises beyond them.
 
+use quorate_seal::Cipher;
+
 use super::*;
 use crate::host::applied::{Applied, FlushPace, Mark};
 use crate::host::faults::Faults;
@@ -57,7 +59,12 @@ impl Disk {
     }
 
     fn open(&self) -> Arc<SharedLog> {
-        let opened = SharedLog::open(self.folder.path(), self.poison.clone(), self.faults.clone());
+        let opened = SharedLog::open(
+            self.folder.path(),
+            &Cipher::ephemeral(),
+            self.poison.clone(),
+            self.faults.clone(),
+        );
         Arc::new(opened.unwrap())
     }
 }
@@ -132,7 +139,7 @@ impl StoreBuilder<Types, Flushing, Applied, Disk> for Builder {
         let kept = disk.folder.path().join("kept");
         let applied = Applied {
             group: GroupId(3),
-            kept: KeptSnapshots::open(&kept).unwrap(),
+            kept: KeptSnapshots::open(&kept, &Cipher::ephemeral()).unwrap(),
             machine: Arc::new(Marked::default()),
             log: log.clone(),
             mark: Mark::default(),

@@ -4,6 +4,7 @@ use quorate_base::{Epoch, NodeId};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::clusters::records::{self, At};
+use quorate_rds::model::MemberState;
 
 use super::super::region::Region;
 use super::storage::{Breach, Broken, Storage};
@@ -104,6 +105,7 @@ impl Agent {
         MemberFacts {
             desired: cluster.desired,
             deleted: records::may_let_go(cluster, &self.id),
+            paused: cluster.members[&self.id].is_paused(),
             writes,
             epoch: cluster.epoch,
             created: cluster.created,
@@ -128,6 +130,7 @@ impl Agent {
         match decide_member(&self.facts()) {
             MemberStep::StopAll | MemberStep::StopInOrder => self.end_all(),
             MemberStep::NoteStopped => drop(self.change(region, records::member_stopped).await),
+            MemberStep::Pause => self.pause(region, storage).await,
             MemberStep::LetGo => {
                 self.end_all();
                 self.change(region, |cluster, at| {
@@ -179,6 +182,25 @@ impl Agent {
         };
         (self.engine, self.follows) = (EngineFacts::Writes, false);
         storage.promotions += 1;
+    }
+
+    async fn pause(&mut self, region: &Region, storage: &mut Storage) {
+        let member = &self.view.members[&self.id];
+        if member.state == MemberState::Running && self.engine != EngineFacts::Down {
+            let is_followed = self.view.is_writer(&self.id)
+                && self
+                    .view
+                    .readers()
+                    .any(|(_, reader)| reader.state == MemberState::Running);
+            self.change(region, |cluster, at| {
+                records::member_falls_asleep(cluster, at)
+                    .filter(|_| !is_followed && *cluster == self.view)
+            })
+            .await;
+        } else if !member.sleeps() || self.mount != MountFacts::None {
+            self.end_all();
+            storage.pauses += u64::from(self.change(region, records::member_sleeps).await);
+        }
     }
 
     async fn restart(&mut self, region: &Region) {

@@ -9,15 +9,16 @@ fn number(name: &str, default: u64) -> u64 {
 
 #[tokio::test]
 async fn every_promise_is_kept_in_every_seed() {
-    let (from, mut epochs, mut promotions) = (number("FROM", 1), 0, 0);
+    let (from, mut epochs, mut promotions, mut pauses) = (number("FROM", 1), 0, 0, 0);
     for seed in from..from + number("SEEDS", 30) {
         let storage = run_seed(seed, None)
             .await
             .unwrap_or_else(|breach| panic!("seed {seed}: {breach:?}"));
         epochs += storage.opened.len();
         promotions += storage.promotions;
+        pauses += storage.pauses;
     }
-    eprintln!("{epochs} epochs, {promotions} readers promoted running");
+    eprintln!("{epochs} epochs, {promotions} readers promoted running, {pauses} pauses");
 }
 
 #[tokio::test]

@@ -36,6 +36,8 @@ pub(super) struct Storage {
     pub(super) rows: u64,
     /// Readers that took over while they ran.
     pub(super) promotions: u64,
+    /// Members that fell asleep.
+    pub(super) pauses: u64,
 }
 
 impl Storage {

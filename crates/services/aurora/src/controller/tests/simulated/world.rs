@@ -10,8 +10,10 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{CatalogError, Plan};
 use quorate_rds::clusters::fixture::NOW;
 use quorate_rds::clusters::model::{
-    Cluster, ClusterOrder, ClusterStatus, MemberDesired, MemberOrder,
+    Capacity, Cluster, ClusterOrder, ClusterStatus, MemberDesired, MemberOrder, SERVERLESS_CLASS,
+    Scaling,
 };
+use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, Status};
 
 use super::super::region::{REPLACE_AFTER_MS, Region, asked, desire, node};
@@ -39,8 +41,20 @@ struct Simulation {
 
 pub(super) async fn run_seed(seed: u64, broken: Option<Broken>) -> Result<Storage, Breach> {
     let mut chance = ChaCha8Rng::seed_from_u64(seed);
+    let mut cluster = asked(chance.random_range(1..=3));
+    if chance.random() {
+        cluster.settings.scaling = Some(Scaling {
+            min: Capacity(0),
+            max: Capacity(2),
+            pause_after_s: 300,
+        });
+        for member in cluster.members.values_mut() {
+            (member.class, member.promotion_tier) =
+                (SERVERLESS_CLASS.into(), chance.random_range(1..=2));
+        }
+    }
     let mut world = Simulation {
-        region: Region::new(&asked(chance.random_range(1..=3))).await,
+        region: Region::new(&cluster).await,
         chance,
         storage: Storage::default(),
         agents: Vec::new(),
@@ -73,6 +87,7 @@ impl Simulation {
 
     async fn tick(&mut self) -> Result<(), Breach> {
         self.region.now = Some(UnixMillis(self.region.now.unwrap_or(NOW).0 + TICK_MS));
+        self.connect().await;
         if self.mostly() {
             self.control().await;
         }
@@ -105,6 +120,20 @@ impl Simulation {
             return Err(Breach::Misled);
         }
         Ok(())
+    }
+
+    /// Clients come seldom, and in the calm to every member.
+    async fn connect(&mut self) {
+        self.region.is_idle = !self.is_calm;
+        let endpoint = format!("rds:m{}", self.chance.random_range(1..=3));
+        if (self.is_calm || self.chance.random_ratio(1, 5))
+            && let Some(record) =
+                records::resumed_for_endpoint("c", &self.region.cluster().await.record, &endpoint)
+        {
+            self.region
+                .change(|cluster| cluster.clone_from(&record))
+                .await;
+        }
     }
 
     async fn control(&mut self) {
@@ -230,6 +259,7 @@ impl Simulation {
             ClusterStatus::Stopped => true,
             ClusterStatus::Available => cluster.members.values().all(|member| {
                 cluster.runs(member)
+                    && member.pause.is_none()
                     && member.status == Status::Available
                     && self.storage.rows > rows_before
             }),

@@ -39,6 +39,7 @@ pub(in crate::api::tables) async fn export(
             return Ok(earlier);
         }
         let source = Recoverable::find(context, name).await?;
+        context.require_key(&source.table)?;
         let (of, mut increment) = (source.moment(moment, BAD_TIME)?, increment);
         if let Some(Increment { from, .. }) = &mut increment {
             *from = source.moment(Some(*from), BAD_TIME)?.moment;

@@ -4,7 +4,8 @@ use serde::de::DeserializeOwned;
 
 use quorate_base::{Arn, RegionName, Revision};
 use quorate_control::{CatalogError, Stored};
-use quorate_neighbours::Neighbour;
+use quorate_kms::KeyError;
+use quorate_neighbours::{Neighbour, NeighbourError};
 
 use super::continuous::{Recoverable, not_enabled};
 use super::source::no_table;
@@ -42,6 +43,11 @@ impl Far {
     ) -> Result<Option<A>, ApiError> {
         let neighbour = Neighbour::new(&context.region.links, &self.region);
         neighbour.ask(method, &id).await.map_err(|error| {
+            if let NeighbourError::Failed(why) = &error
+                && KeyError::is_lock(why)
+            {
+                return ApiError::validation(why);
+            }
             let why = format!(
                 "The source's region {} cannot be reached: {error}",
                 self.region

@@ -151,6 +151,7 @@ impl<'j> Target<'j> {
         backup: &Stored<Backup>,
         filling: Filling,
     ) -> Result<Value, Attempt> {
+        context.require_key(source)?;
         let name = self.name;
         let is_far = matches!(&filling, Filling::Restore { from, .. } if from.region.is_some());
         if is_far && self.sse.is_none() {

@@ -44,6 +44,7 @@ pub(super) async fn begin(
     table: &Stored<TableRecord>,
     kind: BackupKind,
 ) -> Result<Backup, Attempt> {
+    context.require_key(&table.record)?;
     if matches!(
         table.record.status,
         TableStatus::Creating | TableStatus::Deleting

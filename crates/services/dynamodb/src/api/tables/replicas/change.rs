@@ -51,6 +51,9 @@ pub(in crate::api::tables) fn check_settings(
     if record.global.is_none() {
         return Ok(());
     }
+    if (before.billing, record.billing) == (Billing::PayPerRequest, Billing::Provisioned) {
+        return Err(not_scaled());
+    }
     check_fit(record, record.is_strong())?;
     if !record.is_strong() && record.taps.open_stream() != before.taps.open_stream() {
         return Err(ApiError::validation(
@@ -83,12 +86,12 @@ pub(in crate::api::tables) fn check_deletion(
     Ok(())
 }
 
+fn not_scaled() -> ApiError {
+    ApiError::validation("Table write capacity should either be Pay-Per-Request or AutoScaled.")
+}
+
 fn check_fit(table: &TableRecord, is_strong: bool) -> Result<(), ApiError> {
-    if table.billing == Billing::Provisioned {
-        Err(ApiError::validation(
-            "Table write capacity should either be Pay-Per-Request or AutoScaled.",
-        ))
-    } else if is_strong && table.expiry_asked().is_some() {
+    if is_strong && table.expiry_asked().is_some() {
         Err(ApiError::not_in_strong_mode("Time to live settings"))
     } else if is_strong && !table.local_indexes.is_empty() {
         Err(ApiError::not_in_strong_mode("Local secondary indexes"))
@@ -154,6 +157,23 @@ impl Change<'_> {
         for action in &self.request.actions {
             self.act(action, &mut global)?;
         }
+        let is_scaled = |index| {
+            (self.context.region.scales_writes)(self.context.catalog().view(), self.name, index)
+        };
+        let mut indexes = self
+            .table
+            .global_indexes
+            .iter()
+            .map(|index| Some(index.name.as_str()))
+            .chain([None]);
+        let adds = self
+            .request
+            .actions
+            .iter()
+            .any(|action| matches!(action.verb, Verb::Create));
+        if adds && record.billing == Billing::Provisioned && !indexes.all(is_scaled) {
+            return Err(not_scaled());
+        }
         check_fit(&record, is_strong)?;
         record.global = Some(global);
         Ok(record)
@@ -202,6 +222,7 @@ impl Change<'_> {
             .retain(|name, _| self.table.global_index(name).is_some());
         match (action.verb, self.member_of(action).map(|(id, _)| id)) {
             (Verb::Create, None) => {
+                self.context.require_key(self.table)?;
                 let member = Member {
                     is_witness: action.is_witness,
                     ..Member::new(action.region.clone(), MemberState::Creating)

@@ -1,10 +1,12 @@
-//! Resource policies, which are kept and not evaluated.
+//! Resource policies as requests bring them.
+
+use quorate_wire::access::{Policy, PolicyKind};
 
 use crate::api::error::ApiError;
 
 const POLICY_BYTES_MAX: usize = 20_480;
 
-/// A policy document: JSON, not too large.
+/// A policy document: not too large, and one that can be judged.
 pub(in crate::api::tables) fn policy(text: &str) -> Result<String, ApiError> {
     if text.len() > POLICY_BYTES_MAX {
         return Err(ApiError::invalid(format_args!(
@@ -17,5 +19,7 @@ pub(in crate::api::tables) fn policy(text: &str) -> Result<String, ApiError> {
             "Invalid policy document: This policy contains invalid Json",
         ));
     }
+    Policy::parse(text, PolicyKind::Resource)
+        .map_err(|why| ApiError::invalid(format_args!("Invalid policy document: {why}")))?;
     Ok(text.to_owned())
 }

@@ -1,11 +1,12 @@
 //! Class, encryption and streams.
 
 use crate::api::context::Context;
-use crate::api::default_key::DEFAULT_KEY;
 use crate::api::error::ApiError;
 use crate::api::streams::view_of;
 use crate::api::tables::request::{SseRequest, StreamRequest};
 use crate::model::{StreamView, TableClass};
+
+const DEFAULT_KEY: &str = "alias/aws/dynamodb";
 
 /// `TableClass`, which AWS checks in words of its own.
 pub(in crate::api::tables) fn table_class(text: &str) -> Result<TableClass, ApiError> {
@@ -42,7 +43,10 @@ pub(in crate::api::tables) fn sse(
         (None, Some(_)) => Err(ApiError::invalid(
             "SSEType KMS is required if KMSMasterKeyId is specified",
         )),
-        (_, key) => Ok(Some(key_arn(context, key.unwrap_or(DEFAULT_KEY)))),
+        (_, key) => {
+            let arn = key_arn(context, key.unwrap_or(DEFAULT_KEY));
+            Ok(Some(quorate_kms::bind(context.catalog().view(), &arn)?))
+        }
     }
 }
 

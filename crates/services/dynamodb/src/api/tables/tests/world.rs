@@ -28,6 +28,8 @@ impl World {
     pub(super) fn new() -> World {
         let catalog = Catalog::in_memory();
         let region = DynamoDbRegion {
+            usage: Arc::default(),
+            scales_writes: |_, _, _| false,
             numbering: Default::default(),
             links: quorate_control::Links::new(catalog.view().clone()),
             name: "us-east-1".parse().unwrap(),

@@ -50,6 +50,7 @@ impl Change<'_> {
         request: &SseRequest<'_>,
         record: &mut TableRecord,
     ) -> Result<(), ApiError> {
+        self.context.require_key(record)?;
         let key = sse(self.context, request)?;
         if key.is_none() && record.sse_key_arn.is_none() {
             return Err(ApiError::invalid("Table is already encrypted by default"));

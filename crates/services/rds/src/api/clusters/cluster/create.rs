@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{Stored, Txn, retry};
 
-use crate::api::clusters::capacity;
 use crate::api::clusters::cluster::shape;
 use crate::api::clusters::parameter_group;
 use crate::api::clusters::restore::create_replica;
+use crate::api::clusters::{capacity, serverless};
 use crate::api::engines::Engines;
 use crate::api::instance::create::master;
 use crate::api::instance::{check, tokens, window};
@@ -46,6 +46,11 @@ pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
     cluster: &Cluster,
     begin: impl Fn() -> F,
 ) -> Reply {
+    if cluster.settings.storage_encrypted
+        && let Some(why) = quorate_folders::refusal(context.catalog().view())?
+    {
+        return crate::api::error::refused(why);
+    }
     retry(|| async {
         check_free(context, id).await?;
         let txn = begin()
@@ -109,6 +114,7 @@ pub(crate) fn intent(
         upgrades: ClusterUpgrades::default(),
         credentials_applied: None,
         unrepeatable_at: None,
+        key_lock: None,
         members: BTreeMap::new(),
     })
 }
@@ -126,7 +132,7 @@ async fn settings(context: &Context<'_>) -> Result<(ClusterSettings, Option<NewS
     let engines = Engines::read(context).await?;
     let engine_version = engines.resolve(context, engine, params.text("EngineVersion"))?;
     let program = Program::of_version(&engine_version);
-    let master = master(params, program, "cluster")?;
+    let master = master(context, program, "cluster")?;
     let database_name = params.text("DatabaseName");
     database_name
         .map(|name| check::db_name(program, name))
@@ -163,6 +169,7 @@ pub(crate) async fn complete(context: &Context<'_>, settings: &mut ClusterSettin
     tokens::check(context, version).await?;
     settings.port_asked = check::port(params, "Port")?.unwrap_or(settings.port_asked);
     recorded::change(context, engine, &mut settings.recorded)?;
+    serverless::change(context, settings).await?;
     window::change(context, settings)
 }
 

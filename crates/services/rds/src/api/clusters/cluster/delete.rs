@@ -8,7 +8,7 @@ use crate::api::clusters::snapshot;
 use crate::api::{Context, RdsError, Reply, Result, refused};
 use crate::clusters::model::{Cluster, ClusterStatus, MemberDesired};
 use crate::clusters::records;
-use crate::model::{Desired, Status};
+use crate::model::{Desired, KeyLock, Status};
 
 const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
 
@@ -69,12 +69,14 @@ fn deleted(
         )));
     }
     check_snapshot(skip_snapshot, snapshot)?;
-    if cluster.settings.deletion_protection {
+    if cluster.settings.deletion_protection && KeyLock::keeps_protection(cluster.key_lock) {
         return refused(
             "Cannot delete protected Cluster, please disable deletion protection and try again.",
         );
     }
-    for member in cluster.members.values_mut().filter(|_| with_members) {
+    // No stack knows the readers that auto scaling has added, so none could delete them first.
+    let goes = |name: &str| with_members || name.starts_with("application-autoscaling-");
+    for (_, member) in cluster.members.iter_mut().filter(|(name, _)| goes(name)) {
         member.desired = MemberDesired::Deleted;
         member.status = Status::Deleting;
         member.order = None;

@@ -7,8 +7,7 @@ use crate::api::clusters::cluster::find;
 use crate::api::clusters::cluster::read::{change, change_shown};
 use crate::api::instance::fleet;
 use crate::api::{Context, RdsError, Reply, Result};
-use crate::clusters::model::{Cluster, ClusterOrder, ClusterStatus, MemberDesired};
-use crate::model::{Desired, Status};
+use crate::clusters::model::{Cluster, ClusterOrder, ClusterStatus};
 
 /// `FailoverDBCluster`.
 pub(crate) async fn failover(context: &Context<'_>) -> Reply {
@@ -19,7 +18,7 @@ pub(crate) async fn failover(context: &Context<'_>) -> Reply {
         let mut cluster = stored.record.clone();
         let able = |id: &String| {
             let member = cluster.members.get(id);
-            !cluster.is_writer(id) && member.is_some_and(|member| cluster.runs(member))
+            !cluster.is_writer(id) && member.is_some_and(|member| cluster.runs(member) || member.pause.is_some())
         };
         match &target {
             Some(to) if !cluster.members.contains_key(to) => {
@@ -54,9 +53,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
     let decide = |stored: &Stored<Cluster>| {
         require_available(stored)?;
         let mut cluster = stored.record.clone();
-        cluster.desired = Desired::Stopped;
-        cluster.status = ClusterStatus::Stopping;
-        set_members(&mut cluster, Status::Stopping);
+        cluster.stop();
         Ok(cluster)
     };
     change_shown(context, decide, |cluster| {
@@ -72,9 +69,8 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
         if cluster.status != ClusterStatus::Stopped {
             return Err(wrong_status(stored, "stopped"));
         }
-        cluster.desired = Desired::Running;
-        cluster.status = ClusterStatus::Starting;
-        set_members(&mut cluster, Status::Starting);
+        context.require_key(&cluster.settings.recorded)?;
+        cluster.start();
         Ok(cluster)
     })
     .await
@@ -88,14 +84,6 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
     )))
 }
 
-fn set_members(cluster: &mut Cluster, status: Status) {
-    let members = cluster.members.values_mut();
-    for member in members.filter(|member| member.desired == MemberDesired::Running) {
-        member.status = status;
-        member.order = None;
-    }
-}
-
 /// Refuses clusters with something under way.
 pub(crate) fn require_available(stored: &Stored<Cluster>) -> Result<()> {
     if stored.record.status == ClusterStatus::Available {
@@ -107,6 +95,7 @@ pub(crate) fn require_available(stored: &Stored<Cluster>) -> Result<()> {
 fn wrong_status(stored: &Stored<Cluster>, expected: &str) -> RdsError {
     RdsError::InvalidClusterState(format!(
         "DbCluster {} is in {} state but expected it to be one of {expected}.",
-        stored.id, stored.record.status
+        stored.id,
+        stored.record.status_told()
     ))
 }

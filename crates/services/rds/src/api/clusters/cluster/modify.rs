@@ -7,7 +7,7 @@ use quorate_control::{EndpointAddress, Stored, Txn, retry};
 use crate::api::clusters::cluster::create::check_free;
 use crate::api::clusters::cluster::lifecycle::require_available;
 use crate::api::clusters::cluster::{find, minor_upgrade, shape, upgrade};
-use crate::api::clusters::parameter_group;
+use crate::api::clusters::{parameter_group, serverless};
 use crate::api::instance::{Fleet, check, tokens, window};
 use crate::api::master_secret::MasterChange;
 use crate::api::members::AURORA_CLUSTERS;
@@ -76,6 +76,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         AURORA_CLUSTERS.modify(&context.request, settings, pending)?;
         recorded::change(context, &settings.engine, &mut settings.recorded)?;
         window::change(context, settings)?;
+        serverless::change(context, settings).await?;
         settings.master_secret = master.secret;
         plan(&asked, verifier, &mut cluster);
         let txn = records::change_in(txn, &stored, &cluster);

@@ -9,6 +9,7 @@ use quorate_wire::xml::Element;
 
 use crate::api::attachments::{self, Owner};
 use crate::api::clusters::restore::replicas_of;
+use crate::api::clusters::serverless;
 use crate::api::instance::shape::HOSTED_ZONE_ID;
 use crate::api::master_secret::with_secret;
 use crate::api::members::AURORA_CLUSTERS;
@@ -38,7 +39,7 @@ pub(super) fn db_cluster_among(
         .field("DBClusterIdentifier", id)
         .field("DbClusterResourceId", &cluster.resource_id)
         .field("DBClusterArn", context.arn("cluster", id))
-        .field("Status", cluster.status)
+        .field("Status", cluster.status_told())
         .field("ClusterCreateTime", cluster.created_at);
     let restore = cluster.restore.as_ref();
     let percent = restore.map(|r| r.attempt.as_ref().map_or(0, |attempt| attempt.percent));
@@ -75,6 +76,7 @@ fn with_settings(element: Element, settings: &ClusterSettings) -> Element {
         // Aurora's storage grows by itself: AWS always tells 1.
         .field("AllocatedStorage", 1)
         .field_if("StorageType", storage_type)
+        .with_all(settings.scaling.map(serverless::shape))
 }
 
 fn with_endpoints(element: Element, context: &Context<'_>, id: &str, cluster: &Cluster) -> Element {

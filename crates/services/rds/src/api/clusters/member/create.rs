@@ -5,7 +5,7 @@ use quorate_control::{Stored, retry};
 use quorate_wire::query::Params;
 
 use crate::api::clusters::member::read;
-use crate::api::clusters::{capacity, cluster};
+use crate::api::clusters::{capacity, cluster, serverless};
 use crate::api::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::api::instance::{Fleet, check, window};
 use crate::api::members::AURORA_INSTANCES;
@@ -141,6 +141,7 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         endpoint: context.reserve_port(settings.port_asked)?,
         tags,
         parameters_applied: ParametersApplied::default(),
+        pause: None,
         // The table sets these.
         class: String::new(),
         promotion_tier: 0,
@@ -177,6 +178,7 @@ pub(super) fn check_like_cluster(params: &Params<'_>, cluster: &Stored<Cluster>)
         ));
     }
     check::license(params, version)?;
+    serverless::check_class(params, settings)?;
     if let Some(name) = params
         .text("OptionGroupName")
         .filter(|name| *name != default_of(&settings.engine, version))

@@ -21,7 +21,10 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
                 found.id
             )));
         }
-        require_running(found.cluster)?;
+        // A cluster without its key cannot be started for this.
+        if found.cluster.record.key_lock.is_none() {
+            require_running(found.cluster)?;
+        }
         member.desired = MemberDesired::Deleted;
         member.status = Status::Deleting;
         member.order = None;

@@ -43,6 +43,7 @@ pub(crate) fn as_instance(cluster: &Cluster, member: &ClusterMember) -> Instance
             ..PendingChanges::default()
         },
         status: member.status,
+        key_lock: cluster.key_lock,
         topology: Topology {
             epoch: cluster.epoch,
             primary: member.node.clone(),

@@ -20,6 +20,7 @@ pub(super) async fn settings(
     context: &Context<'_>,
     source: &ClusterSettings,
 ) -> Result<ClusterSettings> {
+    context.require_key(&source.recorded)?;
     let params = &context.params;
     if params.flag("ManageMasterUserPassword")? {
         return refused(
@@ -32,9 +33,11 @@ pub(super) async fn settings(
     let mut settings = ClusterSettings {
         version_asked: asked.or_else(|| source.version_asked.clone()),
         master_secret: None,
+        http_endpoint: false,
         ..source.clone()
     };
     AURORA_CLUSTERS.derive(&context.request, &mut settings)?;
+    settings.storage_encrypted |= params.text("KmsKeyId").is_some();
     complete(context, &mut settings).await?;
     Ok(settings)
 }

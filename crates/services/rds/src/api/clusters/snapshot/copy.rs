@@ -23,6 +23,7 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     let tags = context.tags()?;
     retry(|| async {
         let (mut original, txn) = original(context, source).await?;
+        context.require_key(&original.settings.recorded)?;
         let (is_far, settings) = (
             original.status == SnapshotStatus::Creating,
             &mut original.settings,

@@ -43,6 +43,7 @@ pub(crate) async fn intent(
     tags: &[Tag],
     is_final: bool,
 ) -> Result<(String, ClusterSnapshot, Txn)> {
+    context.require_key(&stored.record.settings.recorded)?;
     let cluster = &stored.record;
     let id = free_id(context, parameter, name).await?;
     // Tags of the request stand alone.

@@ -56,10 +56,13 @@ async fn requests_that_break_a_rule_are_refused_with_awss_code_and_leave_nothing
         ("x&EngineMode=serverless", "InvalidParameterCombination"),
         ("x&AllocatedStorage=20", "InvalidParameterCombination"),
         (
-            "x&ServerlessV2ScalingConfiguration.MinCapacity=1",
+            "x&ScalingConfiguration.MinCapacity=1",
             "InvalidParameterCombination",
         ),
-        ("x&EnableHttpEndpoint=true", "InvalidParameterCombination"),
+        (
+            "x&EnableLimitlessDatabase=true",
+            "InvalidParameterCombination",
+        ),
         ("x&BackupRetentionPeriod=0", "InvalidParameterValue"),
         ("x&DatabaseName=1a", "InvalidParameterValue"),
         (

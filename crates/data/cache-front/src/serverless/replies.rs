@@ -1,0 +1,124 @@
+//! The replies of a serverless cache: priced, and rewritten where a mark says so. Other values pass without being held back.
+
+use super::mark::{Answer, Mark};
+use super::topology::Topology;
+use crate::meter::ECPU_BYTES;
+
+/// No reply that the front rewrites is longer.
+const HELD_BYTES_MAX: usize = 1 << 20;
+/// A line's beginning that is enough to read its type, its number or its mark.
+const HEAD_BYTES_MAX: usize = 128;
+const NO_CLUSTER: &[u8] = b"-ERR This instance has cluster support disabled";
+
+/// Reads an engine's bytes as they come.
+#[derive(Debug, Default)]
+pub(crate) struct Replies {
+    /// The beginning of the present line.
+    head: Vec<u8>,
+    /// Bytes left of the present string, and values of the reply that have not ended yet.
+    bytes: usize,
+    values: usize,
+    /// The size of the present reply so far.
+    size: u64,
+    /// The present reply, if it may be replaced.
+    held: Option<Vec<u8>>,
+    /// The mark that applies to the next reply.
+    mark: Option<Mark>,
+    has_maps: bool,
+}
+
+impl Replies {
+    /// Takes bytes, and adds those for the client to `out`. Returns the bytes that their commands have not paid for.
+    pub(crate) fn take(
+        &mut self,
+        mut rest: &[u8],
+        out: &mut Vec<u8>,
+        topology: &Topology<'_>,
+    ) -> u64 {
+        let mut unpaid = 0;
+        while let Some(first) = rest.first() {
+            if self.values == 0 {
+                // A pushed message may come between a mark and its reply.
+                let holds = *first == b'-' || (self.mark.is_some() && *first != b'>');
+                (self.values, self.size, self.held) = (1, 0, holds.then(Vec::new));
+            }
+            let (piece, after) = rest.split_at(self.advance(rest));
+            rest = after;
+            self.size += piece.len() as u64;
+            self.held.as_mut().unwrap_or(out).extend_from_slice(piece);
+            if let Some(mut long) = self.held.take_if(|held| held.len() > HELD_BYTES_MAX) {
+                out.append(&mut long);
+                self.mark = None;
+            }
+            if self.values == 0 {
+                match self.held.take() {
+                    Some(reply) => out.append(&mut self.rewritten(reply, topology)),
+                    None => unpaid += self.size.saturating_sub(ECPU_BYTES),
+                }
+            }
+        }
+        unpaid
+    }
+
+    /// Reads up to the end of a line or a string. Returns how many bytes that took.
+    fn advance(&mut self, rest: &[u8]) -> usize {
+        if self.bytes > 0 {
+            let taken = rest.len().min(self.bytes);
+            self.bytes -= taken;
+            self.values -= usize::from(self.bytes == 0);
+            return taken;
+        }
+        let end = rest.iter().position(|byte| *byte == b'\n');
+        let taken = end.map_or(rest.len(), |end| end + 1);
+        self.head
+            .extend_from_slice(&rest[..taken.min(HEAD_BYTES_MAX - self.head.len())]);
+        if end.is_some() {
+            let number = str::from_utf8(self.head[1..].trim_ascii_end()).ok();
+            let number = number.and_then(|digits| digits.parse::<u32>().ok());
+            match (self.head[0], number.map(|number| number as usize)) {
+                (b'$' | b'=' | b'!', Some(length)) => self.bytes = length + 2,
+                (b'*' | b'~' | b'>', Some(items)) => self.values = self.values + items - 1,
+                (b'%', Some(pairs)) => self.values = self.values + 2 * pairs - 1,
+                (b'|', Some(pairs)) => self.values += 2 * pairs,
+                _ => self.values -= 1,
+            }
+            self.has_maps &= self.head != b"+RESET\r\n";
+            self.head.clear();
+        }
+        taken
+    }
+
+    fn rewritten(&mut self, reply: Vec<u8>, topology: &Topology<'_>) -> Vec<u8> {
+        let answer = match self.mark.take() {
+            Some(mark) if reply.starts_with(NO_CLUSTER) => topology.answer(mark, self.has_maps),
+            Some(_) if reply.starts_with(b"-") => None,
+            Some(Mark(Answer::Hello, _)) => {
+                self.has_maps = reply.starts_with(b"%");
+                let text = str::from_utf8(&reply).ok();
+                text.map(|text| text.replace("$10\r\nstandalone\r\n", "$7\r\ncluster\r\n"))
+            }
+            Some(Mark(Answer::Info, _)) => info(&reply),
+            Some(_) => None,
+            None => {
+                self.mark = Mark::of_prefix(&reply);
+                match self.mark {
+                    Some(_) => Some(String::new()),
+                    None => Mark::of_refusal(&reply)
+                        .and_then(|mark| topology.answer(mark, self.has_maps)),
+                }
+            }
+        };
+        answer.map_or(reply, String::into_bytes)
+    }
+}
+
+/// The reply to `INFO`, as an engine with cluster mode gives it.
+fn info(reply: &[u8]) -> Option<String> {
+    let reply = String::from_utf8_lossy(reply);
+    let (head, text) = reply.strip_suffix("\r\n")?.split_once("\r\n")?;
+    let kind = head.get(..1).filter(|kind| matches!(*kind, "$" | "="))?;
+    let text = text
+        .replace("_mode:standalone", "_mode:cluster")
+        .replace("cluster_enabled:0", "cluster_enabled:1");
+    Some(format!("{kind}{}\r\n{text}\r\n", text.len()))
+}

@@ -1,0 +1,267 @@
+//! The requests to a serverless cache: priced, and marked where the front answers. Values pass without being held back.
+
+use super::mark::{Answer, MISSING, Mark};
+use super::topology::slot_of;
+use crate::meter::{Cost, ECPU_BYTES, Meter};
+use crate::policy::Serverless;
+use crate::requests::{HELD_BYTES_MAX, Stop, argument, count, is, line};
+
+/// A replica's agent sends this to the primary's front, with the ECPUs used since its last call. The reply is the balance.
+pub const SETTLE_COMMAND: &str = "quorate-settle";
+/// AWS's limit.
+pub(super) const ARGUMENTS_MAX: usize = 3_999;
+/// Clients connect and check their connections with these, which must work while a cache is throttled.
+const FREE: [&str; 12] = [
+    "asking",
+    "auth",
+    "client",
+    "cluster",
+    "command",
+    "hello",
+    "info",
+    "ping",
+    "quit",
+    "readonly",
+    "readwrite",
+    "select",
+];
+/// The commands whose first arguments matter here, and how many do.
+const READ_AHEAD: [(&str, usize); 9] = [
+    ("acl", 1),
+    ("auth", 2),
+    ("client", 2),
+    ("cluster", 2),
+    ("publish", 1),
+    ("pubsub", 1),
+    ("script", 1),
+    ("spublish", 1),
+    (SETTLE_COMMAND, 1),
+];
+const ABOUT_CLUSTER: [(&str, Answer); 8] = [
+    ("slots", Answer::Slots),
+    ("shards", Answer::Shards),
+    ("nodes", Answer::Nodes),
+    ("replicas", Answer::Replicas),
+    ("slaves", Answer::Replicas),
+    ("info", Answer::ClusterInfo),
+    ("myid", Answer::NodeId),
+    ("myshardid", Answer::ShardId),
+];
+/// Makes the engine report a protocol error and close the connection, both between commands and between arguments.
+const MALFORMED: &[u8] = b"*x\r\n";
+
+/// The other end of a connection.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Peer {
+    #[default]
+    Client,
+    /// An agent, a Sentinel or a replica. It sees the engine as it is, and pays nothing.
+    Inner,
+    /// A replica that has asked for the replication stream.
+    Replica,
+    /// It has broken the protocol.
+    Broken,
+}
+
+/// Reads a client's bytes as they come.
+#[derive(Debug, Default)]
+pub(crate) struct Screen {
+    held: Vec<u8>,
+    /// Bytes left of the present argument, and arguments left after it.
+    bytes: usize,
+    arguments: usize,
+    /// Bytes of the present command that are paid for in advance.
+    prepaid: u64,
+    cost: Cost,
+    peer: Peer,
+    /// The engine would queue a prefix.
+    in_transaction: bool,
+    /// `CLIENT REPLY SKIP` would apply to a prefix.
+    skips_reply: bool,
+}
+
+impl Screen {
+    pub(crate) fn peer(&self) -> Peer {
+        self.peer
+    }
+
+    /// Takes bytes, adds those for the engine to `out`, and returns their price.
+    pub(crate) fn take(
+        &mut self,
+        bytes: &[u8],
+        out: &mut Vec<u8>,
+        cache: &Serverless,
+        meter: &Meter,
+    ) -> Cost {
+        let mut joined = std::mem::take(&mut self.held);
+        joined.extend_from_slice(bytes);
+        let mut rest = &joined[..];
+        while !rest.is_empty() && self.peer != Peer::Broken {
+            match self.step(rest, out, cache, meter) {
+                Ok(taken) => {
+                    self.cost.bytes += (taken as u64).saturating_sub(self.prepaid);
+                    self.prepaid = self.prepaid.saturating_sub(taken as u64);
+                    rest = &rest[taken..];
+                }
+                Err(Stop::Incomplete) if rest.len() <= HELD_BYTES_MAX => {
+                    self.held = rest.to_vec();
+                    break;
+                }
+                Err(_) => {
+                    out.extend_from_slice(MALFORMED);
+                    self.peer = Peer::Broken;
+                }
+            }
+        }
+        std::mem::take(&mut self.cost)
+    }
+
+    /// Returns how many bytes it has dealt with.
+    fn step(
+        &mut self,
+        all: &[u8],
+        out: &mut Vec<u8>,
+        cache: &Serverless,
+        meter: &Meter,
+    ) -> Result<usize, Stop> {
+        let mut rest = all;
+        if self.bytes > 0 {
+            let passed = rest.len().min(self.bytes);
+            self.bytes -= passed;
+            rest = &rest[passed..];
+        } else if self.arguments > 0 {
+            self.bytes = count(&mut rest, b'$')? + 2;
+            self.arguments -= 1;
+        } else {
+            let (words, unread) = first_words(&mut rest)?;
+            self.arguments = unread;
+            if let Some(mark) = self.begin(&words, out, cache, meter) {
+                let name = mark.name();
+                out.extend_from_slice(
+                    format!("*{}\r\n${}\r\n{name}\r\n", unread + 1, name.len()).as_bytes(),
+                );
+                return Ok(all.len() - rest.len());
+            }
+        }
+        let taken = all.len() - rest.len();
+        out.extend_from_slice(&all[..taken]);
+        Ok(taken)
+    }
+
+    /// Takes note of a command. Returns the mark that replaces it, if any.
+    fn begin(
+        &mut self,
+        words: &[&[u8]],
+        out: &mut Vec<u8>,
+        cache: &Serverless,
+        meter: &Meter,
+    ) -> Option<Mark> {
+        self.prepaid = u64::MAX;
+        let name = words.first()?;
+        if self.peer != Peer::Client {
+            if is(name, "psync") || is(name, "sync") {
+                self.peer = Peer::Replica;
+            }
+            let ecpus = words.get(1).filter(|_| is(name, SETTLE_COMMAND))?;
+            let ecpus = str::from_utf8(ecpus).ok()?.parse().ok()?;
+            return Some(Mark(Answer::Number, meter.settle(ecpus)));
+        }
+        let is_skipped = std::mem::take(&mut self.skips_reply);
+        if let Some(refusal) = refusal(words, self.arguments, cache) {
+            return Some(refusal);
+        }
+        if !FREE.iter().any(|free| is(name, free)) {
+            self.prepaid = ECPU_BYTES;
+            self.cost.commands += 1;
+            self.cost.bytes += ECPU_BYTES;
+        }
+        if let Some(mark) = rewrite(words).filter(|_| !self.in_transaction && !is_skipped) {
+            out.extend_from_slice(&mark.prefix());
+        }
+        match words {
+            _ if self.arguments > 0 => {}
+            [_] if is(name, "multi") => self.in_transaction = true,
+            [_] if ["exec", "discard", "reset"].iter().any(|end| is(name, end)) => {
+                self.in_transaction = false
+            }
+            [_, verb, how] if is(name, "client") => {
+                self.skips_reply = is(verb, "reply") && is(how, "skip")
+            }
+            [_, _, password]
+                if is(name, "auth") && is_same(password, cache.inner_password.as_bytes()) =>
+            {
+                self.peer = Peer::Inner
+            }
+            _ => {}
+        }
+        None
+    }
+}
+
+/// A command's name with the arguments that matter here, and the number of arguments that follow.
+fn first_words<'b>(rest: &mut &'b [u8]) -> Result<(Vec<&'b [u8]>, usize), Stop> {
+    if !rest.starts_with(b"*") {
+        let words = line(rest)?.split(u8::is_ascii_whitespace);
+        return Ok((words.filter(|word| !word.is_empty()).collect(), 0));
+    }
+    let Some(arguments) = count(rest, b'*')?.checked_sub(1) else {
+        return Ok((Vec::new(), 0));
+    };
+    let mut words = vec![argument(rest, HELD_BYTES_MAX)?];
+    let known = READ_AHEAD.iter().find(|(name, _)| is(words[0], name));
+    let ahead = known.map_or(0, |(_, ahead)| arguments.min(*ahead));
+    for _ in 0..ahead {
+        words.push(argument(rest, HELD_BYTES_MAX)?);
+    }
+    Ok((words, arguments - ahead))
+}
+
+/// The mark of a command that the engine must not run.
+fn refusal(words: &[&[u8]], unread: usize, cache: &Serverless) -> Option<Mark> {
+    let (name, arguments) = words.split_first()?;
+    if arguments.len() + unread > ARGUMENTS_MAX {
+        return Some(Mark(Answer::TooManyArguments, 0));
+    }
+    // A replica would deliver the message to its own subscribers only.
+    if !cache.leads && (is(name, "publish") || is(name, "spublish")) {
+        return Some(Mark(Answer::Moved, slot_of(arguments.first()?).into()));
+    }
+    let has =
+        |verb: &str| verb.is_empty() || arguments.first().is_some_and(|first| is(first, verb));
+    let (index, _) = (0..)
+        .zip(MISSING)
+        .find(|(_, (command, verb))| is(name, command) && has(verb))?;
+    Some(Mark(Answer::Missing, index))
+}
+
+/// The mark of a command whose reply the front rewrites.
+fn rewrite(words: &[&[u8]]) -> Option<Mark> {
+    let answer = match words {
+        [name, ..] if is(name, "hello") => Answer::Hello,
+        [name, ..] if is(name, "info") => Answer::Info,
+        [name]
+            if ["readonly", "readwrite", "asking"]
+                .iter()
+                .any(|word| is(name, word)) =>
+        {
+            Answer::Ok
+        }
+        [name, verb, key] if is(name, "cluster") && is(verb, "keyslot") => {
+            return Some(Mark(Answer::Number, slot_of(key).into()));
+        }
+        [name, verb, ..] if is(name, "cluster") => {
+            ABOUT_CLUSTER.iter().find(|(known, _)| is(verb, known))?.1
+        }
+        _ => return None,
+    };
+    Some(Mark(answer, 0))
+}
+
+/// Compares in a time that does not depend on where the two differ.
+fn is_same(given: &[u8], secret: &[u8]) -> bool {
+    let differences = given
+        .iter()
+        .zip(secret)
+        .fold(0, |all, (a, b)| all | (a ^ b));
+    given.len() == secret.len() && differences == 0
+}

@@ -1,0 +1,201 @@
+//! Decides which paths each of a node's engines may reach.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::{Means, Sandbox};
+use crate::root::View;
+
+/// The host's programs and settings. The last three hold data that links below `/usr` and `/etc` lead to.
+pub(super) const SYSTEM: [&str; 10] = [
+    "/etc",
+    "/usr",
+    "/bin",
+    "/sbin",
+    "/lib",
+    "/lib64",
+    "/nix/store",
+    "/var/cache/postgresql",
+    "/var/lib/mecab",
+    "/var/lib/ca-certificates",
+];
+/// The parts of an installation with a prefix of its own. The prefix itself may be somebody's home.
+const OF_PREFIX: [&str; 8] = [
+    "bin", "sbin", "libexec", "scripts", "lib", "lib64", "share", "ssl",
+];
+
+/// The confinement of one node's engines. Each has a **home**: the folder `NODE/KIND/NAME` that it works in.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Confinement {
+    /// The means in force.
+    pub means: Means,
+    /// The node's folder, as an absolute path.
+    pub node: PathBuf,
+    /// Further paths that the host's engines may read.
+    pub readable: Vec<PathBuf>,
+    /// Paths that stay hidden even if they lie among programs, such as the data folder and the archive. Below `/etc` only
+    /// the files' modes protect them.
+    pub hidden: Vec<PathBuf>,
+}
+
+impl Confinement {
+    /// The home that a path lies in.
+    pub(crate) fn home_of<'p>(&self, path: &'p Path) -> Option<&'p Path> {
+        path.ancestors()
+            .find(|home| home.ancestors().nth(2) == Some(&self.node))
+    }
+
+    /// The sandbox of a command that works in `workdir`. The folders of all engines' sockets lie in `sockets`.
+    pub(crate) fn sandbox(
+        &self,
+        workdir: &Path,
+        view: &View,
+        sockets: &Path,
+    ) -> io::Result<Sandbox> {
+        let outside = || io::Error::other(format!("{} is no member's folder", workdir.display()));
+        let home = self.home_of(workdir).ok_or_else(outside)?;
+        let others = view
+            .shown
+            .iter()
+            .filter(|path| !path.starts_with(home))
+            .cloned();
+        let (sockets_shown, shared): (Vec<_>, _) =
+            others.partition(|path| path.starts_with(sockets));
+        let hidden = self
+            .hidden
+            .iter()
+            .map(PathBuf::as_path)
+            .chain([&self.node, sockets]);
+        let hidden: Vec<_> = hidden
+            .filter_map(real)
+            .filter(|path| !path.starts_with("/etc"))
+            .collect();
+        let mut wanted: Vec<PathBuf> = SYSTEM.map(Into::into).to_vec();
+        wanted.extend(self.readable.iter().cloned().chain(resolver()));
+        for program in &view.programs {
+            wanted.extend(installation(program));
+            wanted.extend(
+                real(program)
+                    .iter()
+                    .flat_map(|program| installation(program)),
+            );
+        }
+        wanted.sort();
+        wanted.dedup_by(|inner, outer| inner.starts_with(outer));
+        let mut programs = Vec::new();
+        for path in wanted {
+            add_around(path, &hidden, &mut programs)?;
+        }
+        Ok(Sandbox {
+            means: self.means,
+            signals_outside: view.signals_server,
+            own: [home.to_path_buf()]
+                .into_iter()
+                .chain(sockets_shown)
+                .collect(),
+            shared,
+            programs,
+        })
+    }
+}
+
+/// The path without links; none if it leads nowhere that this process can see.
+fn real(path: &Path) -> Option<PathBuf> {
+    fs::canonicalize(path).ok()
+}
+
+/// The target of `resolv.conf`. A resolver replaces the file, so a folder that is the resolver's own is taken whole.
+fn resolver() -> Option<PathBuf> {
+    let file = real(Path::new("/etc/resolv.conf"))?;
+    let folder = file
+        .parent()
+        .filter(|folder| folder.starts_with("/run") && *folder != Path::new("/run"));
+    Some(folder.unwrap_or(&file).to_path_buf())
+}
+
+/// The paths that belong to a program.
+fn installation(program: &Path) -> Vec<PathBuf> {
+    let folder = program.parent().unwrap_or(program);
+    let prefix = folder
+        .parent()
+        .filter(|_| OF_PREFIX.iter().any(|part| folder.ends_with(part)));
+    let parts = prefix
+        .into_iter()
+        .flat_map(|prefix| OF_PREFIX.map(|part| prefix.join(part)));
+    // Packages that were unpacked into a folder.
+    let unpacked = folder.ancestors().find(|above| above.ends_with("usr"));
+    parts
+        .chain([unpacked.unwrap_or(folder).to_path_buf()])
+        .collect()
+}
+
+/// Adds a path, or else those parts of it that hold nothing hidden.
+fn add_around(path: PathBuf, hidden: &[PathBuf], to: &mut Vec<PathBuf>) -> io::Result<()> {
+    let Some(target) =
+        real(&path).filter(|target| !hidden.iter().any(|one| target.starts_with(one)))
+    else {
+        return Ok(());
+    };
+    if !hidden.iter().any(|one| one.starts_with(&target)) {
+        to.push(path);
+        return Ok(());
+    }
+    for entry in fs::read_dir(path)? {
+        let inner = entry?.path();
+        // A link upwards would never end.
+        if real(&inner).is_some_and(|inner| !target.starts_with(inner)) {
+            add_around(inner, hidden, to)?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::root::Place;
+
+    #[test]
+    fn a_data_folder_among_the_programs_stays_hidden() {
+        let prefix = tempfile::tempdir().unwrap();
+        let at = |path: &str| prefix.path().join(path);
+        for folder in [
+            "bin",
+            "letters",
+            "share/postgresql",
+            "share/quorate/node/members/db-1/data",
+        ] {
+            fs::create_dir_all(at(folder)).unwrap();
+        }
+        std::os::unix::fs::symlink("quorate", at("share/link")).unwrap();
+        std::os::unix::fs::symlink("..", at("share/up")).unwrap();
+        let confinement = Confinement {
+            means: Means::default(),
+            node: at("share/quorate/node"),
+            readable: Vec::new(),
+            hidden: vec![at("share/quorate")],
+        };
+        let (home, modules) = (
+            confinement.node.join("members/db-1"),
+            confinement.node.join("modules"),
+        );
+        let view = Place::default().view(&[&at("bin/postgres")], &[&home, &at("run/1"), &modules]);
+        let mut sandbox = confinement
+            .sandbox(&home.join("data"), &view, &at("run"))
+            .unwrap();
+        sandbox
+            .programs
+            .retain(|path| path.starts_with(prefix.path()));
+        assert_eq!(sandbox.programs, [at("bin"), at("share/postgresql")]);
+        assert_eq!(
+            (sandbox.own, sandbox.shared),
+            (vec![home, at("run/1")], vec![modules])
+        );
+        assert!(
+            confinement
+                .sandbox(&confinement.node, &view, &at("run"))
+                .is_err()
+        );
+    }
+}

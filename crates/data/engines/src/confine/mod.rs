@@ -1,0 +1,19 @@
+//! Keeps an engine from everything that is not its own (`docs/confinement.md`).
+//!
+//! A node finds out once which [`Means`] the kernel grants it. Its [`Confinement`] then gives each guard a sandbox.
+//!
+//! Invariants
+//! - A guard applies all means that it is told, or starts nothing.
+//! - The guard stays outside of Landlock's domain and of the seccomp filter.
+//! - Nothing here knows which engine runs.
+
+mod confinement;
+mod file_rules;
+mod means;
+pub(crate) mod owners;
+mod sandbox;
+mod system_calls;
+
+pub use confinement::Confinement;
+pub use means::Means;
+pub(crate) use sandbox::{DEVICES, Sandbox};

@@ -1,0 +1,42 @@
+//! The bounds of one guarded command.
+
+use std::io;
+use std::path::PathBuf;
+
+use nix::sys::prctl;
+
+use super::{Means, file_rules, system_calls};
+
+/// The only devices that an engine opens.
+pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"];
+
+/// The paths that a command may reach, and the means that keep it to them. Paths that do not exist are left out.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Sandbox {
+    pub(crate) means: Means,
+    /// Whether only its account limits which processes it signals.
+    pub(crate) signals_outside: bool,
+    /// The folders that it may change.
+    pub(crate) own: Vec<PathBuf>,
+    /// The node's folders that it may read.
+    pub(crate) shared: Vec<PathBuf>,
+    /// The host's programs, libraries and settings. An engine in a root has the root's instead.
+    pub(crate) programs: Vec<PathBuf>,
+}
+
+impl Sandbox {
+    /// Prepares the step by which a child of this process restricts itself for good.
+    pub(crate) fn restriction(
+        &self,
+    ) -> io::Result<impl FnOnce() -> io::Result<()> + Send + Sync + use<>> {
+        let rules = (self.means.landlock > 0)
+            .then(|| file_rules::of(self))
+            .transpose()?;
+        let filters = self.means.seccomp.then(system_calls::filters).transpose()?;
+        Ok(move || {
+            prctl::set_no_new_privs()?;
+            rules.map_or(Ok(()), file_rules::apply)?;
+            filters.map_or(Ok(()), |filters| system_calls::apply(&filters))
+        })
+    }
+}

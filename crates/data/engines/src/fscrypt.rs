@@ -1,0 +1,131 @@
+//! Folders that the file system encrypts: fscrypt with policies of version 2, as in `linux/fscrypt.h`.
+//!
+//! The kernel keeps a key until it is removed or the file system is unmounted. Without its key, a folder shows scrambled
+//! names, and can only be deleted. Must not know where keys come from.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::libc;
+
+const SET_POLICY: u32 = 0x800C_6613;
+const GET_POLICY: u32 = 0xC009_6616;
+const ADD_KEY: u32 = 0xC050_6617;
+pub(crate) const REMOVE_KEY: u32 = 0xC040_6618;
+
+/// Version 2, AES-256-XTS for contents, AES-256-CTS for names, which are padded to 32 bytes. The key's identifier follows.
+const POLICY_HEAD: [u8; 8] = [2, 1, 4, 3, 0, 0, 0, 0];
+const POLICY_BYTES: usize = 24;
+/// Says that a key is named by its identifier.
+const BY_IDENTIFIER: u32 = 2;
+
+/// Room for the argument of each request. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.
+type Argument = [u8; 80 + size_of::<FolderKey>()];
+
+/// The key of a folder.
+pub type FolderKey = [u8; 64];
+
+/// The state of a folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sealing {
+    /// Everything in it is encrypted.
+    Sealed,
+    /// It is not encrypted, though its file system can encrypt an empty folder.
+    Plain,
+    /// Its file system or the kernel cannot encrypt.
+    Unsupported,
+}
+
+/// Seals an empty folder with `key`, or opens one that was sealed with it. Call it after each start, before the folder is
+/// read. A folder that has plain files stays [`Sealing::Plain`]. One below a sealed folder keeps that one's key.
+///
+/// # Errors
+/// [`io::ErrorKind::PermissionDenied`] if it was sealed with another key: it is unchanged. Those of the file system.
+pub fn seal_folder(folder: &Path, key: &FolderKey) -> io::Result<Sealing> {
+    match sealing_of(folder)? {
+        Sealing::Unsupported => return Ok(Sealing::Unsupported),
+        Sealing::Plain if folder.read_dir()?.next().is_some() => return Ok(Sealing::Plain),
+        Sealing::Sealed if sealing_of(&folder.join(".."))? == Sealing::Sealed => {
+            return Ok(Sealing::Sealed);
+        }
+        Sealing::Plain | Sealing::Sealed => {}
+    }
+    let opened = File::open(folder)?;
+    let identifier = add_key(&opened, key)?;
+    match ask(&opened, SET_POLICY, &[(0, &POLICY_HEAD), (8, &identifier)]) {
+        Err(Errno::EEXIST) => Err(io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            "it is sealed with another key",
+        )),
+        Err(errno) => Err(errno.into()),
+        Ok(_) => opened.sync_all().map(|()| Sealing::Sealed),
+    }
+}
+
+/// The state of a folder. Changes nothing.
+///
+/// # Errors
+/// Those of the file system.
+pub fn sealing_of(folder: &Path) -> io::Result<Sealing> {
+    match ask(
+        &File::open(folder)?,
+        GET_POLICY,
+        &[(0, &(POLICY_BYTES as u64).to_ne_bytes())],
+    ) {
+        Ok(_) => Ok(Sealing::Sealed),
+        Err(Errno::ENODATA) => Ok(Sealing::Plain),
+        // File systems and sandboxes differ in how they refuse a request that they do not know.
+        Err(
+            Errno::EOPNOTSUPP
+            | Errno::ENOTTY
+            | Errno::ENOSYS
+            | Errno::EINVAL
+            | Errno::EPERM
+            | Errno::EACCES,
+        ) => Ok(Sealing::Unsupported),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
+/// Removes a key from the file system that the folder `on` lies in. An ordinary user may hold only 200 keys.
+///
+/// # Errors
+/// Those of the file system.
+pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
+    if sealing_of(on)? == Sealing::Plain {
+        let opened = File::open(on)?;
+        let identifier = add_key(&opened, key)?;
+        ask(
+            &opened,
+            REMOVE_KEY,
+            &[(0, &BY_IDENTIFIER.to_ne_bytes()), (8, &identifier)],
+        )?;
+    }
+    Ok(())
+}
+
+/// Returns the key's identifier. The kernel may have the key already.
+fn add_key(on: &File, key: &FolderKey) -> io::Result<Vec<u8>> {
+    let size = (key.len() as u32).to_ne_bytes();
+    let answer = ask(
+        on,
+        ADD_KEY,
+        &[(0, &BY_IDENTIFIER.to_ne_bytes()), (40, &size), (80, key)],
+    )?;
+    Ok(answer[8..24].to_vec())
+}
+
+/// Makes a request whose argument has these bytes at these offsets, and zeros elsewhere.
+#[allow(unsafe_code)]
+fn ask(on: &File, request: u32, fields: &[(usize, &[u8])]) -> nix::Result<Argument> {
+    let mut argument: Argument = [0; size_of::<Argument>()];
+    for (at, bytes) in fields {
+        argument[*at..at + bytes.len()].copy_from_slice(bytes);
+    }
+    // SAFETY: the arguments of this file's four requests hold no pointers, and each fits into `argument`.
+    let status = unsafe { libc::ioctl(on.as_raw_fd(), request as _, argument.as_mut_ptr()) };
+    Errno::result(status).map(|_| argument)
+}

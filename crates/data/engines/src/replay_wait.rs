@@ -1,0 +1,23 @@
+//! The reasons why a follower does not apply changes that it has received.
+
+use std::fmt;
+
+/// A wait that users cause, and can end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReplayWait {
+    /// A session on the follower has a lock or a snapshot that the change conflicts with.
+    Session,
+    /// The follower is told to stay behind.
+    Delay,
+}
+
+impl fmt::Display for ReplayWait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            ReplayWait::Session => {
+                "replication waits for a query or an open transaction on this copy"
+            }
+            ReplayWait::Delay => "replication waits for its configured delay",
+        })
+    }
+}

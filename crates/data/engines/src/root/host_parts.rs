@@ -1,0 +1,89 @@
+//! The parts of the host that a confined engine sees, and its own `/dev` and `/tmp`.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use nix::mount::{MsFlags, mount};
+
+use super::skeleton::{Shown, bind, during, make_place, seal};
+use crate::confine::DEVICES;
+
+/// The place of the host's `/etc`. It is as deep as the real one, so relative links in it still lead somewhere.
+const SETTINGS: &str = ".etc";
+
+/// The place of a path of the host in a tree.
+pub(super) fn within(base: &Path, path: &Path) -> PathBuf {
+    base.join(path.strip_prefix("/").unwrap_or(path))
+}
+
+pub(super) fn mount_memory(at: &Path, options: &str) -> io::Result<()> {
+    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
+    mount(Some("quorate"), at, Some("tmpfs"), flags, Some(options))
+        .map_err(|e| during("mount a file system in memory over", at)(e.into()))
+}
+
+/// Makes an engine's own `/dev` and `/tmp` below `made`.
+pub(super) fn scratch(made: &Path) -> io::Result<[Shown; 2]> {
+    for (folder, options) in [("tmp", "size=256m"), ("dev/shm", "size=50%")] {
+        make_place(&made.join(folder), true)?;
+        mount_memory(&made.join(folder), options)?;
+    }
+    for device in DEVICES.map(Path::new) {
+        make_place(&within(made, device), false)?;
+        bind(device, &within(made, device))?;
+    }
+    for (name, target) in [
+        ("fd", "/proc/self/fd"),
+        ("stdin", "fd/0"),
+        ("stdout", "fd/1"),
+        ("stderr", "fd/2"),
+    ] {
+        symlink(target, made.join("dev").join(name))?;
+    }
+    Ok(["dev", "tmp"].map(|name| Shown {
+        at: name.into(),
+        source: made.join(name),
+        is_folder: true,
+    }))
+}
+
+/// Shows paths of the host in a tree, read-only. None of them lies in another.
+pub(super) fn show(base: &Path, paths: &[PathBuf]) -> io::Result<()> {
+    for path in paths.iter().filter(|path| path.exists()) {
+        let is_on_top = path.parent() == Some(Path::new("/"));
+        if path == Path::new("/etc") {
+            show_settings(base)?;
+        } else if is_on_top && path.is_symlink() && fs::canonicalize(path)?.starts_with("/usr") {
+            symlink(fs::read_link(path)?, within(base, path))?;
+        } else {
+            show_at(path, &within(base, path))?;
+        }
+    }
+    Ok(())
+}
+
+fn show_at(path: &Path, place: &Path) -> io::Result<()> {
+    make_place(place, path.is_dir())?;
+    bind(path, place)?;
+    seal(place)
+}
+
+/// Fills `/etc` with links, beside the user database that is there. A mount over the host's own `passwd` would vanish
+/// whenever the host replaces that file.
+fn show_settings(base: &Path) -> io::Result<()> {
+    show_at(Path::new("/etc"), &base.join(SETTINGS))?;
+    make_place(&base.join("etc"), true)?;
+    for entry in fs::read_dir("/etc")? {
+        let entry = entry?;
+        // Programs take the time zone's name from the target of a link.
+        let target = fs::read_link(entry.path())
+            .unwrap_or_else(|_| Path::new("..").join(SETTINGS).join(entry.file_name()));
+        match symlink(target, base.join("etc").join(entry.file_name())) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            linked => linked?,
+        }
+    }
+    Ok(())
+}

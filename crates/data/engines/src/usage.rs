@@ -1,0 +1,111 @@
+//! The processor time and the memory that an engine takes, and that its host has. Only files that every account may read are used.
+
+use std::path::Path;
+use std::{fs, io};
+
+use nix::unistd::Pid;
+
+use crate::guard::tree::descendants;
+
+/// Linux reports times in hundredths of a second on every architecture.
+const TICKS_PER_S: f64 = 100.0;
+
+/// All processes of one engine.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct Usage {
+    /// Processor time since its start, with that of processes that have ended.
+    pub cpu_s: f64,
+    /// Memory that the kernel cannot take back. Shared memory counts as much as one process has touched of it.
+    pub memory_bytes: f64,
+    /// Memory that is swapped out.
+    pub swap_bytes: f64,
+}
+
+/// This host, or its container if that has less.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct HostUsage {
+    /// Processors that Quorate may use.
+    pub cpus: f64,
+    /// All memory.
+    pub memory_bytes: f64,
+    /// Memory that is free, or could be freed.
+    pub available_bytes: f64,
+}
+
+fn bytes(text: &str, field: &str) -> f64 {
+    let kib = text.lines().find_map(|line| {
+        line.strip_prefix(field)?
+            .trim()
+            .strip_suffix(" kB")?
+            .parse()
+            .ok()
+    });
+    kib.unwrap_or(0.0) * 1_024.0
+}
+
+impl HostUsage {
+    /// Measures now.
+    ///
+    /// # Errors
+    /// When `/proc` cannot be read.
+    pub fn read() -> io::Result<HostUsage> {
+        let memory = fs::read_to_string("/proc/meminfo")?;
+        let cpus = std::thread::available_parallelism()?.get() as f64;
+        // Only a container has a limit in these files.
+        let of_container = |file: &str, field: &str| {
+            let text = fs::read_to_string(format!("/sys/fs/cgroup/{file}")).ok()?;
+            text.lines()
+                .find_map(|line| line.strip_prefix(field)?.parse::<f64>().ok())
+        };
+        let limit = of_container("memory.max", "");
+        let left =
+            limit.and_then(|limit| Some((limit - of_container("memory.stat", "anon ")?).max(0.0)));
+        Ok(HostUsage {
+            cpus,
+            memory_bytes: bytes(&memory, "MemTotal:").min(limit.unwrap_or(f64::MAX)),
+            available_bytes: bytes(&memory, "MemAvailable:").min(left.unwrap_or(f64::MAX)),
+        })
+    }
+}
+
+impl Usage {
+    pub(crate) fn read(first: u32, group: Option<&Path>) -> io::Result<Usage> {
+        let first = first.to_string();
+        let mut others: Vec<String> = match group {
+            Some(group) => fs::read_to_string(group.join("cgroup.procs"))?
+                .lines()
+                .map(str::to_owned)
+                .collect(),
+            None => descendants(Pid::from_raw(first.parse().map_err(io::Error::other)?))
+                .iter()
+                .map(Pid::to_string)
+                .collect(),
+        };
+        others.retain(|pid| *pid != first);
+        let (mut usage, mut shared_bytes) = (Usage::default(), 0.0_f64);
+        // The parent comes first, so that a child that ends meanwhile is not counted twice.
+        for pid in [&first].into_iter().chain(&others) {
+            let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}"));
+            let (stat, status) = match read("stat").and_then(|stat| Ok((stat, read("status")?))) {
+                Err(_) if *pid != first => continue,
+                both => both?,
+            };
+            let times = stat
+                .rsplit(')')
+                .next()
+                .unwrap_or_default()
+                .split_whitespace()
+                .skip(11)
+                .take(4);
+            usage.cpu_s += times
+                .filter_map(|ticks| ticks.parse::<f64>().ok())
+                .sum::<f64>()
+                / TICKS_PER_S;
+            usage.memory_bytes += bytes(&status, "RssAnon:");
+            usage.swap_bytes += bytes(&status, "VmSwap:");
+            shared_bytes = shared_bytes.max(bytes(&status, "RssShmem:"));
+        }
+        usage.memory_bytes += shared_bytes;
+        Ok(usage)
+    }
+}

@@ -1,0 +1,24 @@
+//! Short ways to write and read a page.
+
+use bytes::Bytes;
+use quorate_volume::protocol::PageId;
+use quorate_volume::{Content, PageWrite, Pages, Point, Volume};
+
+pub(crate) fn bytes(page: u64, offset: usize, data: &[u8]) -> PageWrite {
+    PageWrite {
+        page: PageId(page),
+        content: Content::Bytes {
+            offset,
+            data: Bytes::copy_from_slice(data),
+        },
+    }
+}
+
+pub(crate) fn put(volume: &Volume, page: u64, text: &[u8]) {
+    let lsn = volume.write(vec![bytes(page, 0, text)], Point::Consistent);
+    volume.sync(lsn.unwrap()).unwrap();
+}
+
+pub(crate) fn starts_with(pages: &impl Pages, page: u64, text: &[u8]) -> bool {
+    pages.read(PageId(page)).unwrap().starts_with(text)
+}

@@ -1,0 +1,47 @@
+// The kinds of resources. Each turns its API's description into a subject, which is all that pages know of it.
+
+import { t } from "../words.js";
+import { describeCacheCluster, describeGroup, describeServerless } from "./cache.js";
+import { describeCluster } from "./cluster.js";
+import { describeInstance } from "./instance.js";
+import { describeTable } from "./table.js";
+
+/**
+ * @typedef {import("../task.js").Task} Task
+ * @typedef {import("../aws.js").Call} Call
+ * @typedef {{Address: string, Port: string}} Endpoint
+ *
+ * @typedef {object} Subject
+ * @property {any} described The API's answer.
+ * @property {"rds" | "elasticache" | "dynamodb"} service
+ * @property {string} id
+ * @property {string} arn
+ * @property {string} status
+ * @property {string} engine
+ * @property {import("../dom.js").Leaf[][]} facts
+ * @property {string} dimension The name under which CloudWatch knows it.
+ * @property {(Task | false)[]} changes
+ * @property {Task} remove
+ * @property {Endpoint} [endpoint]
+ * @property {Endpoint} [readerEndpoint]
+ * @property {boolean} [hasTls]
+ * @property {{user: string, database?: string, secret?: string, holder?: HTMLElement, manage: Task}} [login] `holder` links to the resource that has its password.
+ * @property {string[]} [instances] The DB instances that have its logs.
+ * @property {{noun: string, name: string, status?: string, attach: (name: string) => Call}} [parameterGroup]
+ * @property {{take: (name: string) => Call, schedule: Task, restore?: (name: string, at: number) => Call[]}} [backups]
+ *
+ * @typedef {(region: string, id: string) => Promise<Subject>} Describe
+ * @typedef {(subject: Subject, region: string, kind: string) => import("../dom.js").Child} Tab
+ */
+
+/** @type {Record<string, {title: string, describe: Describe}>} */
+export const KINDS = {
+  "instance": { title: t("RDS: DB instance"), describe: describeInstance },
+  "multi-az-cluster": { title: t("RDS: Multi-AZ DB cluster"), describe: describeCluster },
+  "aurora": { title: t("Aurora: DB cluster"), describe: describeCluster },
+  "table": { title: t("DynamoDB: table"), describe: describeTable },
+  "replication-group": { title: t("ElastiCache: Redis or Valkey"), describe: describeGroup },
+  "cache-cluster": { title: t("ElastiCache: single node"), describe: describeCacheCluster },
+  "memcached": { title: t("ElastiCache: Memcached"), describe: describeCacheCluster },
+  "serverless-cache": { title: t("ElastiCache: serverless"), describe: describeServerless },
+};

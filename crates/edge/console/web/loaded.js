@@ -1,0 +1,47 @@
+// Answers that a page needs. Drawing the page asks for them, and asks again when they are old.
+
+import { Refusal } from "./api.js";
+import { h } from "./dom.js";
+import { redraw } from "./state.js";
+import { sentence, t } from "./words.js";
+
+const FRESH_MS = 2_000;
+const KEPT_MS = 60_000;
+
+/** @type {Map<string, {value?: any, problem?: string, due: number, drawn: number}>} */
+const entries = new Map();
+
+/**
+ * @template T
+ * @param {string} key Names the question, with all that it depends on.
+ * @param {() => Promise<T>} load
+ * @param {(value: T) => import("./dom.js").Child} draw
+ */
+export function loaded(key, load, draw, freshMs = FRESH_MS) {
+  const now = Date.now();
+  const entry = Object.assign(entries.get(key) ?? { due: 0, drawn: 0 }, { drawn: now });
+  entries.set(key, entry);
+  if (entry.due <= now) {
+    entry.due = Infinity;
+    entries.forEach(({ drawn }, other) => drawn < now - KEPT_MS && entries.delete(other));
+    const failed = (/** @type {unknown} */ error) => {
+      // Each denial leaves a record in the audit log.
+      const isDenied = error instanceof Refusal && /denied/i.test(error.code);
+      return { value: undefined, problem: sentence(error), due: Date.now() + (isDenied ? KEPT_MS : FRESH_MS) };
+    };
+    load()
+      .then((value) => ({ value, problem: "", due: Date.now() + freshMs }), failed)
+      .then((result) => Object.assign(entry, result))
+      .then(redraw);
+  }
+  if (entry.problem) return h("p", { class: "problem", role: "alert" }, entry.problem);
+  return entry.value === undefined
+    ? h("p", { class: "quiet" }, t("Loading…"))
+    : h("div", { "data-key": key }, draw(entry.value));
+}
+
+/** Asks again, as after a change. */
+export function reload() {
+  entries.forEach((entry) => (entry.due = 0));
+  redraw();
+}

@@ -1,0 +1,195 @@
+//! Which objects of the archive are sealed, and with which key.
+//!
+//! Invariants
+//! - The key is derived from the operator's. A region without that one seals nothing: nobody could open it after a disaster.
+//! - Nothing is sealed before every node reads sealed objects.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_archive::{Archive, Keys, ObjectName};
+use quorate_control::{
+    Catalog, CatalogError, Draft, Lease, NodeRecord, Record, Replica, Txn, View,
+};
+use quorate_seal::Key;
+
+use crate::copy::{CatalogCopy, ROOT};
+use crate::key::Sealing;
+use crate::objects::names;
+use crate::services::{Listed, SERVICES, listed};
+
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// Requests to a bucket cost money.
+const RETRY_AFTER: Duration = Duration::from_secs(300);
+const SUBJECT: &str = "unsealed backups";
+
+/// The keys that a region's catalog holds.
+pub struct RegionKeys(pub View);
+
+impl RegionKeys {
+    /// The key for new objects, once the region seals any.
+    pub(crate) fn current(&self) -> Result<Option<Key>, CatalogError> {
+        let all_read = self
+            .0
+            .find(|node: &NodeRecord| !node.reads_sealed)?
+            .is_none();
+        Ok(self.known()?.into_iter().next().filter(|_| all_read))
+    }
+
+    fn known(&self) -> Result<Vec<Key>, CatalogError> {
+        Ok(self
+            .0
+            .read::<Sealing>(Sealing::ID)?
+            .map(|stored| stored.record.object_keys())
+            .unwrap_or_default())
+    }
+
+    fn choose(&self, name: &str) -> Result<Option<Key>, CatalogError> {
+        for service in SERVICES {
+            if service.is_unencrypted(&self.0, name)? {
+                return Ok(None);
+            }
+        }
+        // A copy of the catalog has a seal of its own, around all but the list of backups.
+        Ok(self
+            .current()?
+            .filter(|_| name.split('/').next() != Some(ROOT)))
+    }
+}
+
+impl Keys for RegionKeys {
+    fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String> {
+        self.choose(name.as_str())
+            .map_err(|error| error.to_string())
+    }
+
+    fn all(&self) -> Result<Vec<Key>, String> {
+        self.known().map_err(|error| error.to_string())
+    }
+}
+
+/// The keys of the objects of those regions whose copies the operator's key opens.
+pub fn keys_of_copies(copies: &[CatalogCopy], key: &Key) -> anyhow::Result<Vec<Key>> {
+    let mut keys = Vec::new();
+    for copy in copies.iter().filter(|copy| copy.opens_with(key)) {
+        keys.extend(
+            copy.open(key)?
+                .read(Sealing::ID)?
+                .iter()
+                .flat_map(Sealing::object_keys),
+        );
+    }
+    Ok(keys)
+}
+
+/// The backups in which no unsealed object was found. They are not looked at again.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct SealedBackups(BTreeSet<String>);
+
+impl Record for SealedBackups {
+    const TABLE: &'static str = "region/sealed-backups";
+    const VERSION: u32 = 1;
+}
+
+/// Seals the backups of encrypted resources that were stored unsealed, while `voter` leads: those of an older release, and those
+/// that an encrypted copy shares with its source. Works until the future is dropped.
+pub async fn seal_old_backups(archive: Archive, voter: Arc<Replica>, lease: Lease) {
+    let (catalog, mut settled_at, mut failures) = (voter.catalog(), None, 0);
+    loop {
+        tokio::time::sleep((LOOK_EVERY * (failures + 1)).min(RETRY_AFTER)).await;
+        let revision = Some(catalog.view().revision());
+        if voter.sessions().is_err() {
+            lease.warn(SUBJECT, None);
+            settled_at = None;
+        } else if settled_at != revision {
+            let result = pass(&archive, &catalog, &lease).await;
+            settled_at = revision.filter(|_| matches!(result, Ok(true)));
+            failures = if result.is_err() { failures + 1 } else { 0 };
+            match result {
+                // One failure may be a backup that has just expired.
+                Err(why) if failures > 1 => lease.warn(
+                    SUBJECT,
+                    Some(format!(
+                        "Backups of encrypted resources may not be sealed: {why:#}."
+                    )),
+                ),
+                Err(why) => tracing::debug!(%why, "backups could not be sealed"),
+                Ok(_) => {}
+            }
+        }
+    }
+}
+
+/// Whether nothing was left to do.
+async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Result<bool> {
+    let (seen, key) = (
+        Draft::of(catalog.view()),
+        RegionKeys(catalog.view().clone()).current()?,
+    );
+    let before: SealedBackups = seen.read(Sealing::ID)?.unwrap_or_default();
+    let (mut sealed, mut open, mut failure) = (SealedBackups::default(), BTreeSet::new(), None);
+    for listed in listed(&seen)?
+        .iter()
+        .filter(|listed| listed.backup.encrypted)
+    {
+        let id = identity_of(listed);
+        let is_sealed = match &key {
+            None => Ok(false),
+            Some(_) if before.0.contains(&id) => Ok(true),
+            Some(key) => seal_backup(archive, listed, key, lease).await,
+        };
+        match is_sealed {
+            Ok(true) => sealed.0.insert(id),
+            other => {
+                failure = failure.or(other.err());
+                open.insert(id)
+            }
+        };
+    }
+    // The chains of one log have one identity.
+    sealed.0.retain(|id| !open.contains(id));
+    if sealed != before {
+        catalog.commit(Txn::new().put(Sealing::ID, &sealed)).await?;
+    }
+    if open.is_empty() {
+        lease.warn(SUBJECT, None);
+    } else if key.is_none() {
+        lease.warn(SUBJECT, Some(String::from("Backups of encrypted resources are not sealed until `quorate region archive-key` has run and all nodes are upgraded.")));
+    }
+    failure.map_or(Ok(open.is_empty()), Err)
+}
+
+/// A snapshot's name may be used again, so its time belongs to it.
+fn identity_of(Listed { kind, backup, .. }: &Listed) -> String {
+    let taken_at = if backup.earliest == backup.latest {
+        backup.latest.0
+    } else {
+        0
+    };
+    format!("{kind}/{}/{taken_at}", backup.id)
+}
+
+/// Whether all its objects were sealed already.
+async fn seal_backup(
+    archive: &Archive,
+    listed: &Listed,
+    key: &Key,
+    lease: &Lease,
+) -> anyhow::Result<bool> {
+    let mut were_sealed = true;
+    for name in names(archive, listed.service, &listed.backup.objects).await? {
+        if archive.seal_object(&name, key).await? {
+            lease.warn(
+                SUBJECT,
+                Some(String::from(
+                    "Older backups of encrypted resources are being sealed.",
+                )),
+            );
+            were_sealed = false;
+        }
+    }
+    Ok(were_sealed)
+}

@@ -1,0 +1,72 @@
+//! Checks of how engines are kept apart, and whether their files can be sealed.
+
+use quorate_engines::Means;
+use quorate_engines::fscrypt::{Sealing, sealing_of};
+use quorate_engines::guard::GuardProgram;
+use quorate_folders::REMEDY;
+use quorate_installation::config::Config;
+use quorate_installation::layout::Layout;
+
+use super::Finding;
+use super::rights::nearest_existing;
+
+/// The means that this host's nodes found at their last start. Before the first one, those that this process has.
+pub(super) fn confinement(layout: &Layout) -> Finding {
+    const CHECK: &str = "confinement";
+    const REMEDY: &str = "Run Quorate as root, or allow user namespaces on Linux 6.12 or later. See docs/confinement.md.";
+    let nodes = layout
+        .regions()
+        .into_iter()
+        .flat_map(|region| layout.nodes(&region));
+    // Another check reports a data folder that cannot be read.
+    let notes =
+        nodes.filter_map(|node| std::fs::read(Layout::confinement_note(&layout.node(&node))).ok());
+    let noted = notes.filter_map(|note| serde_json::from_slice::<Means>(&note).ok());
+    let weakest = noted.max_by_key(|means| means.gaps().len());
+    let means = match weakest.map_or_else(|| Means::probe(&GuardProgram::own()), Ok) {
+        Ok(means) => means,
+        Err(error) => {
+            return Finding::problem(
+                CHECK,
+                format!("A guard cannot be run: {error}."),
+                "Mount /proc.",
+            );
+        }
+    };
+    let list = |wanted: bool| {
+        let named = means.named().into_iter().filter(|(_, has)| *has == wanted);
+        named.map(|(name, _)| name).collect::<Vec<_>>().join(", ")
+    };
+    let mut found = format!("In force: {}.", list(true));
+    if !list(false).is_empty() {
+        found += &format!(" Not available: {}.", list(false));
+    }
+    match means.gaps().join(", ").as_str() {
+        "" => Finding::ok(CHECK, found),
+        gaps => Finding::warning(
+            CHECK,
+            format!("{found} An engine can reach other resources' {gaps}."),
+            REMEDY,
+        ),
+    }
+}
+
+/// Nodes warn of each resource that is not sealed. So this warns only if the configuration asks for seals.
+pub(super) fn sealing(layout: &Layout, config: &Config) -> Finding {
+    const CHECK: &str = "engine files";
+    let lack = match sealing_of(nearest_existing(layout.root())) {
+        Ok(Sealing::Plain | Sealing::Sealed) => {
+            return Finding::ok(CHECK, "The file system seals those of encrypted resources.");
+        }
+        Ok(Sealing::Unsupported) => String::from("The file system cannot seal them."),
+        Err(error) => format!("It is unknown whether the file system can seal them: {error}."),
+    };
+    match config.require_sealed_storage {
+        true => Finding::warning(
+            CHECK,
+            format!("{lack} Encrypted resources are refused."),
+            REMEDY,
+        ),
+        false => Finding::ok(CHECK, format!("{lack} Only encrypted resources need that.")),
+    }
+}

@@ -1,0 +1,34 @@
+//! Whether a copy of the data folder could be read.
+
+use quorate_installation::data_key::has_root_key;
+use quorate_installation::layout::Layout;
+
+use crate::doctor::Finding;
+
+const CHECK: &str = "root key";
+
+/// None on a host where no node has run.
+pub(super) fn root_key(layout: &Layout) -> Option<Finding> {
+    let nodes = layout
+        .regions()
+        .into_iter()
+        .flat_map(|region| layout.nodes(&region));
+    let all_have_one = nodes
+        .filter_map(|node| has_root_key(&layout.node(&node)))
+        .min()?;
+    Some(if !all_have_one {
+        Finding::warning(
+            CHECK,
+            "There is none, so the keys of sealed data lie beside that data.",
+            "Set `root_key` in the configuration, and restart.",
+        )
+    } else if layout.archive_key().exists() {
+        Finding::warning(
+            CHECK,
+            "It seals the nodes' data keys, but the key of the backups lies in the data folder.",
+            format!("Move {} to a safe place.", layout.archive_key().display()),
+        )
+    } else {
+        Finding::ok(CHECK, "It seals the nodes' data keys.")
+    })
+}

@@ -1,0 +1,36 @@
+//! Plain HTTP beyond loopback, and the operator's certificate.
+
+use quorate_base::UnixMillis;
+use quorate_installation::config::Config;
+use quorate_installation::layout::Running;
+use quorate_installation::tls::CertificateFiles;
+
+use super::Finding;
+
+const WARN_BEFORE_MS: u64 = 14 * 86_400_000;
+
+pub(super) fn tls(config: &Config, running: Option<&Running>) -> Vec<Finding> {
+    let offer = running.map_or_else(|| config.tls_offer(), |running| running.tls.clone());
+    let mut findings = vec![match offer.warning() {
+        Some((risk, remedy)) => Finding::warning("TLS", risk, remedy),
+        None => Finding::ok("TLS", "Only this host can use plain HTTP."),
+    }];
+    findings.extend(offer.files.as_ref().map(certificate));
+    findings
+}
+
+fn certificate(files: &CertificateFiles) -> Finding {
+    const CHECK: &str = "certificate";
+    let remedy = "Replace the files of `tls_certificate` and `tls_key`. No restart is needed.";
+    match files
+        .expiry()
+        .map(|end| (end, end.millis_since(UnixMillis::now())))
+    {
+        Err(why) => Finding::problem(CHECK, format!("Quorate {why:#}."), remedy),
+        Ok((end, 0)) => Finding::problem(CHECK, format!("It expired at {end}."), remedy),
+        Ok((end, ..WARN_BEFORE_MS)) => {
+            Finding::warning(CHECK, format!("It expires at {end}."), remedy)
+        }
+        Ok((end, _)) => Finding::ok(CHECK, format!("It is valid until {end}.")),
+    }
+}

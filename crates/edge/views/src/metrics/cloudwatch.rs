@@ -1,0 +1,210 @@
+//! Between this page and CloudWatch: the figures of `quorate status` go into the history, and its newest points onto the page.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_cloudwatch::has_fast_alarms;
+use quorate_control::Remote;
+use quorate_dynamodb::model::TableRecord;
+use quorate_dynamodb::survey::Surveyor;
+use quorate_metrics::{Batch, Metric, Recorder, Subject, Summary};
+use quorate_rds::agent::metric_subjects;
+use quorate_rds::clusters::model::Cluster;
+
+use crate::status::{ClusterVolume, PAUSED, RegionStatus, ResourceStatus, region_status};
+
+/// The time between two samples while an alarm has a period below a minute.
+const FAST_S: u64 = 5;
+/// AWS's bound of a volume.
+const VOLUME_BYTES_MAX: u64 = 128 << 40;
+
+#[derive(Default)]
+struct Figures(BTreeMap<(Metric, &'static str), Summary>);
+
+/// Records lags and sizes until the future is dropped. Every gateway does, and each sample counts once.
+pub async fn record_status(
+    region: RegionName,
+    remote: Arc<Remote>,
+    surveyor: Surveyor,
+    recorder: Recorder,
+) {
+    let (view, mut recorded_s) = (remote.catalog().view().clone(), 0);
+    loop {
+        tokio::time::sleep(recorder.period().1.min(Duration::from_secs(1))).await;
+        let sample = async {
+            let every_s = if has_fast_alarms(&view)? {
+                FAST_S.min(recorder.minute_s())
+            } else {
+                recorder.minute_s()
+            };
+            let at_s = UnixMillis::now().seconds() / every_s * every_s;
+            if at_s > recorded_s {
+                recorded_s = at_s;
+                let has_global = view
+                    .find(|table: &TableRecord| table.global.is_some())?
+                    .is_some();
+                let status =
+                    region_status(&region, &remote, has_global.then_some(&surveyor)).await?;
+                let replicas = Vec::from_iter(
+                    view.select(|cluster: &Cluster| cluster.followed().is_some())?
+                        .into_iter()
+                        .map(|it| it.id),
+                );
+                Figures::of(&status, &replicas).0.into_iter().for_each(
+                    |((metric, unit), samples)| recorder.set(metric, unit, at_s, samples),
+                );
+            }
+            anyhow::Ok(())
+        };
+        if let Err(error) = sample.await {
+            tracing::debug!(%region, %error, "the metrics of lag and storage lack a sample");
+        }
+    }
+}
+
+impl Figures {
+    fn of(status: &RegionStatus, replica_clusters: &[String]) -> Figures {
+        let mut figures = Figures::default();
+        for member in status
+            .resources
+            .iter()
+            .filter(|member| member.kind != "cache-node" && member.role != "standby")
+        {
+            figures.of_member(member, replica_clusters.contains(&member.resource));
+        }
+        for volume in &status.volumes {
+            let (cluster, used) = (
+                [Subject::new("AWS/RDS").with("DBClusterIdentifier", &volume.cluster)],
+                used_bytes(volume),
+            );
+            figures.add(
+                &cluster,
+                "VolumeBytesUsed",
+                "Bytes",
+                used.map(|used| used as f64),
+            );
+            figures.add(
+                &cluster,
+                "AuroraVolumeBytesLeftTotal",
+                "Bytes",
+                used.map(|used| VOLUME_BYTES_MAX.saturating_sub(used) as f64),
+            );
+        }
+        for table in &status.tables {
+            for (to, backlog) in &table.replication {
+                let way = [Subject::new("AWS/DynamoDB")
+                    .with("TableName", &table.name)
+                    .with("ReceivingRegion", to.as_str())];
+                // A write that still waits has been under way for at least so long.
+                figures.add(
+                    &way,
+                    "ReplicationLatency",
+                    "Milliseconds",
+                    Some(backlog.latency_ms.max(backlog.oldest_ms) as f64),
+                );
+                figures.add(
+                    &way,
+                    "PendingReplicationCount",
+                    "Count",
+                    Some(backlog.pending as f64),
+                );
+            }
+        }
+        figures
+    }
+
+    fn of_member(&mut self, member: &ResourceStatus, is_of_replica: bool) {
+        let cluster = matches!(member.role, "writer" | "reader")
+            .then_some((member.resource.as_str(), member.role == "writer"));
+        let (subjects, lag_ms) = (
+            metric_subjects(&member.id, cluster),
+            member.lag_ms.map(|ms| ms as f64),
+        );
+        let lag_s = lag_ms.map(|ms| ms / 1_000.0);
+        self.add(
+            &subjects,
+            "FreeStorageSpace",
+            "Bytes",
+            member.free_storage_bytes.map(|bytes| bytes as f64),
+        );
+        self.add(&subjects[..1], "ReplicaLag", "Seconds", lag_s);
+        if member.kind == "db-cluster-member" {
+            self.add(&subjects, "AuroraReplicaLag", "Milliseconds", lag_ms);
+        }
+        if is_of_replica && member.role == "writer" {
+            // AWS's value for a replica that does not replicate.
+            self.add(
+                &subjects,
+                "AuroraBinlogReplicaLag",
+                "Seconds",
+                lag_s.or(Some(-1.0)),
+            );
+        }
+        if member.state == PAUSED {
+            for (name, unit) in [
+                ("ServerlessDatabaseCapacity", "Count"),
+                ("ACUUtilization", "Percent"),
+                ("CPUUtilization", "Percent"),
+            ] {
+                self.add(&subjects, name, unit, Some(0.0));
+            }
+        }
+    }
+
+    fn add(&mut self, subjects: &[Subject], name: &str, unit: &'static str, value: Option<f64>) {
+        let Some(value) = value else { return };
+        for subject in subjects {
+            self.0
+                .entry((subject.metric(name), unit))
+                .or_default()
+                .add(&Summary::of(value, 1.0));
+        }
+    }
+}
+
+/// One full copy of each protection group.
+fn used_bytes(volume: &ClusterVolume) -> Option<u64> {
+    volume
+        .groups
+        .iter()
+        .map(|group| {
+            group
+                .segments
+                .iter()
+                .filter_map(|segment| segment.bytes)
+                .max()
+        })
+        .sum()
+}
+
+/// The last minute of each metric of the services. Their names need no escapes in labels.
+pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Batch>) {
+    for (statistic, is_sum) in [("average", false), ("sum", true)] {
+        let name = format!("quorate_cloudwatch_last_{statistic}_value");
+        let _ = writeln!(
+            page,
+            "# HELP {name} The {statistic} of a CloudWatch metric's last minute.\n# TYPE {name} gauge"
+        );
+        for (region, batch) in regions {
+            for (Metric { of, name: metric }, series) in &batch.0 {
+                let (sum, count) = series.points.values().fold((0.0, 0.0), |all, samples| {
+                    (all.0 + samples.sum, all.1 + samples.count)
+                });
+                let dimensions = Vec::from_iter(
+                    of.dimensions
+                        .iter()
+                        .map(|(name, value)| format!("{name}={value}")),
+                )
+                .join(" ");
+                let (namespace, value) = (&of.namespace, if is_sum { sum } else { sum / count });
+                let _ = writeln!(
+                    page,
+                    "{name}{{region=\"{region}\",namespace=\"{namespace}\",metric=\"{metric}\",dimensions=\"{dimensions}\"}} {value}"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Metrics as a process records them (`docs/design/metrics.md`).
+//!
+//! Owns their names, their summaries, and how two copies merge. Must not know who measures, or where the history is kept.
+
+mod metric;
+mod recorder;
+mod series;
+mod summary;
+
+pub use metric::{Metric, Subject};
+pub use recorder::Recorder;
+pub use series::{Batch, Series, Slot};
+pub use summary::Summary;

@@ -1,0 +1,213 @@
+//! The samples that one process has taken lately.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+
+use crate::{Batch, Metric, Series, Slot, Subject, Summary};
+
+/// While no history takes them, further samples are dropped.
+const SLOTS_MAX: usize = 100_000;
+/// The writer of figures that several processes may report alike.
+const ANY_WRITER: u32 = 0;
+/// A stored slot is kept for so long after it was opened, so that further samples need no slot of their own.
+const OPEN_FOR_S: u64 = 60;
+
+/// Collects samples until they are stored. Cheap to clone.
+#[derive(Clone)]
+pub struct Recorder {
+    minute_s: u64,
+    state: Arc<Mutex<State>>,
+}
+
+struct State {
+    /// Changes whenever a slot is forgotten: late samples must not pass for a newer copy of it.
+    writer: u32,
+    slots: BTreeMap<(Metric, u64), Open>,
+}
+
+struct Open {
+    unit: &'static str,
+    writer: u32,
+    opened_s: u64,
+    summary: Summary,
+    is_stored: bool,
+}
+
+fn new_writer() -> u32 {
+    rand::random_range(ANY_WRITER + 1..=u32::MAX)
+}
+
+impl Default for Recorder {
+    fn default() -> Recorder {
+        Recorder::new(60)
+    }
+}
+
+impl Recorder {
+    /// `minute_s` is the length of a period: 60, or less in tests.
+    #[must_use]
+    pub fn new(minute_s: u64) -> Recorder {
+        Recorder {
+            minute_s,
+            state: Arc::new(Mutex::new(State {
+                writer: new_writer(),
+                slots: BTreeMap::new(),
+            })),
+        }
+    }
+
+    /// The seconds that count as a minute.
+    #[must_use]
+    pub fn minute_s(&self) -> u64 {
+        self.minute_s
+    }
+
+    /// The start of the present period, and the time until it ends.
+    #[must_use]
+    pub fn period(&self) -> (u64, Duration) {
+        let (now_ms, period_ms) = (UnixMillis::now().0, self.minute_s * 1_000);
+        // The last millisecond keeps a timer from ending just short of the next period.
+        (
+            now_ms / period_ms * self.minute_s,
+            Duration::from_millis(period_ms - now_ms % period_ms + 1),
+        )
+    }
+
+    /// Adds one sample to each metric that has a value, for each subject. A figure is a name, a unit and a value.
+    pub fn sample(
+        &self,
+        subjects: &[Subject],
+        at_s: u64,
+        figures: &[(&str, &'static str, Option<f64>)],
+    ) {
+        for (name, unit, value) in figures {
+            let Some(value) = value.filter(|value| value.is_finite()) else {
+                continue;
+            };
+            for subject in subjects {
+                self.add(subject.metric(name), unit, at_s, &Summary::of(value, 1.0));
+            }
+        }
+    }
+
+    /// Adds samples to the period that starts at `at_s`. False if there is no room.
+    pub fn add(&self, metric: Metric, unit: &'static str, at_s: u64, samples: &Summary) -> bool {
+        self.change((metric, at_s), unit, |open| open.summary.add(samples))
+    }
+
+    /// Sets a figure that other processes may report too. It counts once.
+    pub fn set(&self, metric: Metric, unit: &'static str, at_s: u64, samples: Summary) {
+        self.change((metric, at_s), unit, |open| {
+            (open.writer, open.summary) = (ANY_WRITER, samples)
+        });
+    }
+
+    fn change(
+        &self,
+        key: (Metric, u64),
+        unit: &'static str,
+        change: impl FnOnce(&mut Open),
+    ) -> bool {
+        let mut state = self.state();
+        if state.slots.len() >= SLOTS_MAX {
+            state.forget(|open| open.is_stored);
+        }
+        if state.slots.len() >= SLOTS_MAX {
+            return false;
+        }
+        let (writer, opened_s) = (state.writer, UnixMillis::now().seconds());
+        let open = state.slots.entry(key).or_insert(Open {
+            unit,
+            writer,
+            opened_s,
+            summary: Summary::default(),
+            is_stored: false,
+        });
+        open.is_stored = false;
+        change(open);
+        true
+    }
+
+    /// The slots that have samples which are not stored yet.
+    #[must_use]
+    pub fn unstored(&self) -> Batch {
+        let mut batch = Batch::default();
+        for ((metric, at_s), open) in self
+            .state()
+            .slots
+            .iter()
+            .filter(|(_, open)| !open.is_stored)
+        {
+            batch.put(
+                metric.clone(),
+                Series::of(
+                    open.unit,
+                    Slot {
+                        at_s: *at_s,
+                        writer: open.writer,
+                    },
+                    open.summary.clone(),
+                ),
+            );
+        }
+        batch
+    }
+
+    /// Notes that a batch of [`Recorder::unstored`] is stored.
+    pub fn note_stored(&self, batch: &Batch, now_s: u64) {
+        let mut state = self.state();
+        for (metric, series) in &batch.0 {
+            for (slot, summary) in &series.points {
+                if let Some(open) = state.slots.get_mut(&(metric.clone(), slot.at_s)) {
+                    open.is_stored |= open.summary == *summary;
+                }
+            }
+        }
+        state.forget(|open| open.is_stored && open.opened_s + OPEN_FOR_S <= now_s);
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no holder of the lock panics")
+    }
+}
+
+impl State {
+    fn forget(&mut self, goes: impl Fn(&Open) -> bool) {
+        self.slots.retain(|_, open| !goes(open));
+        self.writer = new_writer();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_sample_counts_once_whether_batches_repeat_or_come_late() {
+        let (metric, one) = (Subject::new("n").metric("m"), Summary::of(1.0, 1.0));
+        let (recorder, mut sent) = (Recorder::default(), Vec::new());
+        for now_s in [0, u64::MAX, 0] {
+            recorder.add(metric.clone(), "Count", 60, &one);
+            let batch = recorder.unstored();
+            recorder.add(metric.clone(), "Count", 60, &one);
+            recorder.note_stored(&batch, now_s);
+            let rest = recorder.unstored();
+            recorder.note_stored(&rest, now_s);
+            sent.extend([rest.clone(), batch, rest]);
+        }
+        assert_eq!(recorder.unstored(), Batch::default());
+        let mut all = Batch::default();
+        sent.into_iter().for_each(|batch| all.merge(batch));
+        assert_eq!(
+            all.0[&metric]
+                .points
+                .values()
+                .map(|point| point.sum)
+                .sum::<f64>(),
+            6.0
+        );
+    }
+}

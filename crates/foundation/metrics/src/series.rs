@@ -1,0 +1,94 @@
+//! Points of metrics, and how copies of them merge.
+//!
+//! Invariant: a writer only adds samples to a slot, and always sends all of them. So the copy with more samples is the newer one,
+//! and copies can be merged in any order, any number of times.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Metric, Summary};
+
+/// One writer's share of one period.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Slot {
+    /// The start of the period, in Unix seconds.
+    pub at_s: u64,
+    /// Tells the writers apart.
+    pub writer: u32,
+}
+
+/// The points of one metric.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Series {
+    /// As in `Percent`.
+    pub unit: String,
+    /// Oldest first.
+    pub points: BTreeMap<Slot, Summary>,
+}
+
+/// The points of some metrics.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Batch(pub BTreeMap<Metric, Series>);
+
+impl Series {
+    /// A series of one point.
+    #[must_use]
+    pub fn of(unit: &str, slot: Slot, summary: Summary) -> Series {
+        Series {
+            unit: unit.to_owned(),
+            points: [(slot, summary)].into(),
+        }
+    }
+
+    /// The time of the newest point.
+    #[must_use]
+    pub fn newest_s(&self) -> u64 {
+        self.points.keys().next_back().map_or(0, |slot| slot.at_s)
+    }
+
+    /// The points of its newest period.
+    #[must_use]
+    pub fn newest(&self) -> Series {
+        let points = self.points.range(
+            Slot {
+                at_s: self.newest_s(),
+                writer: 0,
+            }..,
+        );
+        Series {
+            unit: self.unit.clone(),
+            points: points
+                .map(|(slot, summary)| (*slot, summary.clone()))
+                .collect(),
+        }
+    }
+
+    /// Takes in another copy. The newest point's unit holds.
+    pub fn merge(&mut self, other: Series) {
+        if (other.newest_s(), &other.unit) > (self.newest_s(), &self.unit) {
+            self.unit = other.unit;
+        }
+        for (slot, theirs) in other.points {
+            let own = self.points.entry(slot).or_default();
+            if (theirs.count, theirs.sum) > (own.count, own.sum) {
+                *own = theirs;
+            }
+        }
+    }
+}
+
+impl Batch {
+    /// Takes in a copy of one series.
+    pub fn put(&mut self, metric: Metric, series: Series) {
+        self.0.entry(metric).or_default().merge(series);
+    }
+
+    /// Takes in another copy.
+    pub fn merge(&mut self, other: Batch) {
+        other
+            .0
+            .into_iter()
+            .for_each(|(metric, series)| self.put(metric, series));
+    }
+}

@@ -1,0 +1,58 @@
+//! A refusal in AWS's words, followed by the statement that decided.
+
+use std::fmt;
+
+/// The kind of policy that refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Layer {
+    /// The caller's own.
+    Identity,
+    /// The resource's.
+    Resource,
+    /// A role's trust policy.
+    Trust,
+    /// The caller's permissions boundary.
+    Boundary,
+    /// One that was given to `AssumeRole`.
+    Session,
+}
+
+/// Why a need is not met.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Denial {
+    pub(crate) caller: String,
+    pub(crate) action: String,
+    pub(crate) resource: String,
+    /// The kind of policy that has a Deny, or lacks an Allow.
+    pub layer: Layer,
+    /// The Deny that decided, as in `statement 2 of the policy ops`.
+    pub statement: Option<String>,
+}
+
+impl fmt::Display for Denial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Denial {
+            caller,
+            action,
+            resource,
+            ..
+        } = self;
+        write!(
+            f,
+            "User: {caller} is not authorized to perform: {action} on resource: {resource:.2048} "
+        )?;
+        let (article, layer) = match self.layer {
+            Layer::Identity => ("an", "identity-based policy"),
+            Layer::Resource => ("a", "resource-based policy"),
+            Layer::Trust => ("the", "role trust policy"),
+            Layer::Boundary => ("a", "permissions boundary"),
+            Layer::Session => ("a", "session policy"),
+        };
+        match &self.statement {
+            Some(statement) => write!(f, "with an explicit deny in {article} {layer}: {statement}"),
+            None => write!(f, "because no {layer} allows the {action} action"),
+        }
+    }
+}
+
+impl std::error::Error for Denial {}

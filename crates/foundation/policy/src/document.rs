@@ -1,0 +1,322 @@
+//! The grammar of a policy. Every element is either judged or refused.
+
+use serde_json::{Map, Value};
+
+use crate::condition::Condition;
+use crate::pattern::{Pattern, wildcards};
+use crate::strict_json;
+
+/// IAM's bound on any document, white space included. Services have lower ones.
+const BYTES_MAX: usize = 131_072;
+const ELEMENTS: [&str; 9] = [
+    "Sid",
+    "Effect",
+    "Principal",
+    "NotPrincipal",
+    "Action",
+    "NotAction",
+    "Resource",
+    "NotResource",
+    "Condition",
+];
+
+/// The place that a policy is attached to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// A user, group, role or session. It names no principal.
+    Identity,
+    /// A table or a secret. Either it or the caller's policy must allow.
+    Resource,
+    /// A KMS key. It must itself allow the caller, or the account.
+    Key,
+    /// A role. As `Key`, and it names no resource.
+    Trust,
+}
+
+/// Why a document is refused, as a sentence.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Malformed(pub(crate) String);
+
+/// A parsed policy.
+#[derive(Debug, Clone)]
+pub struct Policy {
+    pub(crate) kind: Kind,
+    pub(crate) statements: Vec<Statement>,
+    reads_request: bool,
+}
+
+/// An element such as `Action`, or its `Not` form.
+#[derive(Debug, Clone)]
+pub(crate) struct Listed<T> {
+    pub(crate) items: Vec<T>,
+    pub(crate) is_negated: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Statement {
+    /// Its `Sid`, or else its number from 1.
+    pub(crate) label: String,
+    pub(crate) denies: bool,
+    /// Only those under `AWS`: no caller is a service or a federated user.
+    pub(crate) principals: Option<Listed<String>>,
+    /// In small letters.
+    pub(crate) actions: Listed<Vec<u8>>,
+    pub(crate) resources: Option<Listed<Pattern>>,
+    pub(crate) conditions: Vec<Condition>,
+}
+
+impl Policy {
+    /// Parses a document.
+    ///
+    /// # Errors
+    /// It breaks IAM's grammar, or has an element, an operator or a condition key that cannot be judged.
+    pub fn parse(text: &str, kind: Kind) -> Result<Policy, Malformed> {
+        require(text.len() <= BYTES_MAX, "The policy is too large.")?;
+        let root = strict_json::parse(text)
+            .map_err(|error| Malformed(format!("This policy contains invalid Json: {error}.")))?;
+        only(&root, &["Version", "Id", "Statement"])?;
+        let version = &root["Version"];
+        let has_variables = version == "2012-10-17";
+        require(
+            has_variables || version.is_null() || version == "2008-10-17",
+            "The policy must contain a valid version string.",
+        )?;
+        let mut statements: Vec<Statement> = Vec::new();
+        for given in items(&root["Statement"]) {
+            let statement = Statement::parse(given, statements.len() + 1, kind, has_variables)?;
+            let is_unique = kind == Kind::Key
+                || statements
+                    .iter()
+                    .all(|other| other.label != statement.label);
+            require(
+                is_unique,
+                "Statement IDs (SID) in a single policy must be unique.",
+            )?;
+            statements.push(statement);
+        }
+        // A table's policy may be empty: released versions take one, and it changes nobody's rights.
+        require(
+            kind == Kind::Resource || !statements.is_empty(),
+            "The policy has no statement.",
+        )?;
+        let reads_request = statements.iter().any(|statement| {
+            let mut resources = statement.resources.iter().flat_map(|listed| &listed.items);
+            resources.any(Pattern::reads_request)
+                || statement.conditions.iter().any(Condition::reads_request)
+        });
+        Ok(Policy {
+            kind,
+            statements,
+            reads_request,
+        })
+    }
+
+    /// Parses a document that is already stored. One that cannot be judged denies everything, and its refusals say why.
+    #[must_use]
+    pub fn stored(text: &str, kind: Kind) -> Policy {
+        Policy::parse(text, kind).unwrap_or_else(|why| {
+            let statement = Statement {
+                label: format!("that cannot be read ({why})"),
+                denies: true,
+                principals: None,
+                actions: Listed {
+                    items: Vec::new(),
+                    is_negated: true,
+                },
+                resources: None,
+                conditions: Vec::new(),
+            };
+            Policy {
+                kind,
+                statements: vec![statement],
+                reads_request: false,
+            }
+        })
+    }
+
+    /// Whether it uses a condition key that a service supplies.
+    #[must_use]
+    pub fn reads_request(&self) -> bool {
+        self.reads_request
+    }
+}
+
+impl Statement {
+    fn parse(
+        given: &Value,
+        number: usize,
+        kind: Kind,
+        has_variables: bool,
+    ) -> Result<Statement, Malformed> {
+        only(given, &ELEMENTS)?;
+        let denies = given["Effect"] == "Deny";
+        require(
+            denies || given["Effect"] == "Allow",
+            "A statement's Effect must be Allow or Deny.",
+        )?;
+        let principals = listed(given, "Principal", principals)?;
+        let actions = listed(given, "Action", |value| {
+            texts(value)?.iter().map(|text| action(text)).collect()
+        })?;
+        let resources = listed(given, "Resource", |value| {
+            texts(value)?
+                .iter()
+                .map(|text| resource(text, has_variables))
+                .collect()
+        })?;
+        match kind {
+            Kind::Identity => require(
+                principals.is_none(),
+                "Policy document should not specify a principal.",
+            )?,
+            _ => require(principals.is_some(), "Missing required field Principal.")?,
+        }
+        match kind {
+            Kind::Trust => require(resources.is_none(), "Has prohibited field Resource.")?,
+            _ => require(
+                resources.is_some(),
+                "Policy statement must contain resources.",
+            )?,
+        }
+        require(
+            denies || given["NotPrincipal"].is_null(),
+            "NotPrincipal goes only with the effect Deny.",
+        )?;
+        let mut conditions = Vec::new();
+        for (operator, tests) in given
+            .get("Condition")
+            .map(object)
+            .transpose()?
+            .into_iter()
+            .flatten()
+        {
+            for (key, values) in object(tests)? {
+                conditions.push(Condition::parse(
+                    operator,
+                    key,
+                    &texts(values)?,
+                    has_variables,
+                )?);
+            }
+        }
+        let sid = given["Sid"].as_str().filter(|sid| !sid.is_empty());
+        Ok(Statement {
+            label: sid.map_or_else(|| number.to_string(), |sid| format!("'{sid}'")),
+            denies,
+            principals,
+            actions: actions
+                .ok_or_else(|| Malformed("Policy statement must contain actions.".into()))?,
+            resources,
+            conditions,
+        })
+    }
+}
+
+fn listed<T>(
+    statement: &Value,
+    name: &str,
+    read: impl Fn(&Value) -> Result<Vec<T>, Malformed>,
+) -> Result<Option<Listed<T>>, Malformed> {
+    let (plain, negated) = (statement.get(name), statement.get(format!("Not{name}")));
+    require(
+        plain.is_none() || negated.is_none(),
+        &format!("A statement has either {name} or Not{name}."),
+    )?;
+    let items = plain.or(negated).map(read).transpose()?;
+    Ok(items.map(|items| Listed {
+        items,
+        is_negated: negated.is_some(),
+    }))
+}
+
+fn action(text: &str) -> Result<Vec<u8>, Malformed> {
+    let is_word = |word: &str, marks: &str| {
+        !word.is_empty()
+            && word
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || marks.contains(c))
+    };
+    let fits = text
+        .split_once(':')
+        .is_some_and(|(service, name)| is_word(service, "-") && is_word(name, "*?-_"));
+    require(
+        fits || text == "*",
+        &format!("The action {text:.128} must be prefaced by a vendor, as in dynamodb:GetItem."),
+    )?;
+    Ok(wildcards(&text.to_ascii_lowercase()))
+}
+
+fn resource(text: &str, has_variables: bool) -> Result<Pattern, Malformed> {
+    require(
+        text == "*" || text.starts_with("arn:"),
+        &format!("Resource {text:.128} must be in ARN format or \"*\"."),
+    )?;
+    Pattern::parse(text, true, has_variables)
+}
+
+fn principals(value: &Value) -> Result<Vec<String>, Malformed> {
+    if value == "*" {
+        return texts(value);
+    }
+    only(value, &["AWS", "Service", "Federated", "CanonicalUser"])?;
+    let names = value.get("AWS").map(texts).transpose()?.unwrap_or_default();
+    for name in &names {
+        let is_account = name.len() == 12 && name.bytes().all(|byte| byte.is_ascii_digit());
+        let is_arn =
+            name.starts_with("arn:") && !name.contains(['*', '?']) && !name.contains(":group/");
+        require(
+            name == "*" || is_account || is_arn,
+            &format!("Invalid principal in policy: {name:.128}."),
+        )?;
+    }
+    Ok(names)
+}
+
+fn require(holds: bool, sentence: &str) -> Result<(), Malformed> {
+    holds
+        .then_some(())
+        .ok_or_else(|| Malformed(sentence.to_owned()))
+}
+
+fn object(value: &Value) -> Result<&Map<String, Value>, Malformed> {
+    value
+        .as_object()
+        .ok_or_else(|| Malformed("Syntax errors in policy: an object is expected.".into()))
+}
+
+fn only(value: &Value, known: &[&str]) -> Result<(), Malformed> {
+    match object(value)?
+        .keys()
+        .find(|name| !known.contains(&name.as_str()))
+    {
+        Some(name) => Err(Malformed(format!(
+            "Syntax errors in policy: the element {name:.64} is not known."
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// A single value stands for a list of one.
+fn items(value: &Value) -> &[Value] {
+    match value {
+        Value::Array(items) => items,
+        Value::Null => &[],
+        single => std::slice::from_ref(single),
+    }
+}
+
+fn texts(value: &Value) -> Result<Vec<String>, Malformed> {
+    require(
+        !items(value).is_empty(),
+        "Syntax errors in policy: a list is empty.",
+    )?;
+    let text = |item: &Value| match item {
+        Value::String(text) => Ok(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Ok(item.to_string()),
+        _ => Err(Malformed(
+            "Syntax errors in policy: a string is expected.".into(),
+        )),
+    };
+    items(value).iter().map(text).collect()
+}

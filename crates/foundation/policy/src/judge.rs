@@ -1,0 +1,176 @@
+//! The decision, within one account: a Deny anywhere wins, and otherwise an Allow is needed.
+
+use crate::denial::{Denial, Layer};
+use crate::document::{Kind, Listed, Policy, Statement};
+use crate::keys::Facts;
+use crate::need::Need;
+use crate::pattern::{Pattern, glob, wildcards};
+use crate::rights::{Circumstances, Named, Principal, Rights};
+
+/// AWS lets no policy refuse these.
+const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
+
+/// How closely a statement names the caller.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Grant {
+    None,
+    /// Leaves the decision to the caller's own policies.
+    Account,
+    /// Boundary and session policies still narrow it.
+    Role,
+    Caller,
+}
+
+impl Rights {
+    /// Decides one need.
+    ///
+    /// # Errors
+    /// The policies refuse it.
+    pub fn judge(&self, need: &Need, circumstances: &Circumstances<'_>) -> Result<(), Denial> {
+        if self.is_root() || (!need.is_anywhere && FREE.contains(&need.action.as_str())) {
+            return Ok(());
+        }
+        let trial = Trial {
+            action: need.action.to_ascii_lowercase(),
+            facts: Facts {
+                rights: self,
+                need,
+                circumstances,
+            },
+        };
+        let by_identity = trial.allows(Layer::Identity, &self.policies)?;
+        let by_boundary =
+            self.boundary.is_none() || trial.allows(Layer::Boundary, self.boundary.as_slice())?;
+        let by_session = self.session.is_empty() || trial.allows(Layer::Session, &self.session)?;
+        let mut grant = Grant::None;
+        if let Some(policy) = &need.policy {
+            let layer = if policy.kind == Kind::Trust {
+                Layer::Trust
+            } else {
+                Layer::Resource
+            };
+            grant = trial.grant(layer, "of the resource", policy)?;
+            if grant == Grant::None && policy.kind != Kind::Resource {
+                return Err(trial.denial(layer, None));
+            }
+        }
+        let lacking = match grant {
+            Grant::Caller => return Ok(()),
+            Grant::None | Grant::Account if !by_identity => Layer::Identity,
+            _ if !by_boundary => Layer::Boundary,
+            _ if !by_session => Layer::Session,
+            _ => return Ok(()),
+        };
+        Err(trial.denial(lacking, None))
+    }
+}
+
+struct Trial<'a> {
+    /// In small letters.
+    action: String,
+    facts: Facts<'a>,
+}
+
+impl Trial<'_> {
+    fn denial(&self, layer: Layer, statement: Option<String>) -> Denial {
+        let Facts { rights, need, .. } = self.facts;
+        Denial {
+            caller: rights.arn.clone(),
+            action: need.action.clone(),
+            resource: need.resource.clone(),
+            layer,
+            statement,
+        }
+    }
+
+    fn allows(&self, layer: Layer, policies: &[Named]) -> Result<bool, Denial> {
+        policies.iter().try_fold(false, |allows, (name, policy)| {
+            Ok(self.grant(layer, name, policy)? != Grant::None || allows)
+        })
+    }
+
+    fn grant(&self, layer: Layer, name: &str, policy: &Policy) -> Result<Grant, Denial> {
+        let mut best = Grant::None;
+        for statement in policy
+            .statements
+            .iter()
+            .filter(|statement| self.applies(statement))
+        {
+            let grant = statement
+                .principals
+                .as_ref()
+                .map_or(Grant::Caller, |listed| self.names_caller(listed));
+            if statement.denies && grant != Grant::None {
+                return Err(self.denial(
+                    layer,
+                    Some(format!(
+                        "statement {} of the policy {name}",
+                        statement.label
+                    )),
+                ));
+            }
+            best = best.max(grant);
+        }
+        Ok(best)
+    }
+
+    fn applies(&self, statement: &Statement) -> bool {
+        let denies = statement.denies;
+        self.has_action(&statement.actions, denies)
+            && statement
+                .resources
+                .as_ref()
+                .is_none_or(|listed| self.has_resource(listed, denies))
+            && statement
+                .conditions
+                .iter()
+                .all(|condition| condition.holds(&self.facts, denies))
+    }
+
+    fn has_action(&self, listed: &Listed<Vec<u8>>, denies: bool) -> bool {
+        let matches = |pattern: &Vec<u8>| match self.action.strip_suffix('*') {
+            None => glob(pattern, &self.action),
+            // The action is unknown. An Allow must cover the whole service, and a Deny need only touch it.
+            Some(service) => {
+                let covers = [wildcards("*"), wildcards(&self.action)].contains(pattern);
+                covers || (denies != listed.is_negated && pattern.starts_with(service.as_bytes()))
+            }
+        };
+        listed.items.iter().any(matches) != listed.is_negated
+    }
+
+    fn has_resource(&self, listed: &Listed<Pattern>, denies: bool) -> bool {
+        let need = self.facts.need;
+        if need.is_anywhere {
+            return denies
+                || (!listed.is_negated && listed.items.iter().any(Pattern::is_everything));
+        }
+        let mut patterns = listed
+            .items
+            .iter()
+            .filter_map(|pattern| pattern.resolve(&self.facts));
+        patterns.any(|pattern| glob(&pattern, &need.resource)) != listed.is_negated
+    }
+
+    fn names_caller(&self, listed: &Listed<String>) -> Grant {
+        let rights = self.facts.rights;
+        let grant = |name: &String| {
+            let account = name
+                .strip_prefix("arn:aws:iam::")
+                .and_then(|rest| rest.strip_suffix(":root"));
+            match &rights.principal {
+                _ if name == "*" || *name == rights.arn => Grant::Caller,
+                Principal::Role(role) if role == name => Grant::Role,
+                _ if account.unwrap_or(name) == rights.account => Grant::Account,
+                _ => Grant::None,
+            }
+        };
+        let best = listed.items.iter().map(grant).max().unwrap_or(Grant::None);
+        match listed.is_negated {
+            false => best,
+            // AWS's NotPrincipal never exempts a caller that has a boundary.
+            true if best == Grant::Caller && rights.boundary.is_none() => Grant::None,
+            true => Grant::Caller,
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! IAM's policy language: documents are parsed once, and then judge what a call needs.
+//!
+//! Pure. Must not know the catalog, HTTP or a clock. Source: "Policy evaluation logic" and the reference of policy elements in the
+//! IAM user guide.
+
+mod condition;
+mod denial;
+mod document;
+mod judge;
+mod keys;
+mod need;
+mod pattern;
+mod rights;
+mod strict_json;
+#[cfg(test)]
+mod tests;
+
+pub use denial::{Denial, Layer};
+pub use document::{Kind, Malformed, Policy};
+pub use need::Need;
+pub use rights::{Circumstances, Named, Principal, Rights};

@@ -1,0 +1,133 @@
+//! Texts with wildcards and policy variables.
+
+use std::borrow::Cow;
+
+use crate::document::Malformed;
+use crate::keys::{Facts, Key};
+
+/// The wildcards are bytes that UTF-8 never has, so the value of a variable cannot become one.
+const ANY: u8 = 0xff;
+const ONE: u8 = 0xfe;
+
+#[derive(Debug, Clone)]
+enum Piece {
+    Fixed(Vec<u8>),
+    /// With its default.
+    Variable(Key, Option<String>),
+}
+
+/// A resource, or a value of a condition.
+#[derive(Debug, Clone)]
+pub(crate) struct Pattern(Vec<Piece>);
+
+/// A text whose `*` and `?` are wildcards.
+pub(crate) fn wildcards(text: &str) -> Vec<u8> {
+    text.bytes()
+        .map(|byte| match byte {
+            b'*' => ANY,
+            b'?' => ONE,
+            other => other,
+        })
+        .collect()
+}
+
+impl Pattern {
+    pub(crate) fn parse(
+        mut text: &str,
+        has_wildcards: bool,
+        has_variables: bool,
+    ) -> Result<Pattern, Malformed> {
+        let fixed = |text: &str| {
+            Piece::Fixed(if has_wildcards {
+                wildcards(text)
+            } else {
+                text.into()
+            })
+        };
+        let mut pieces = Vec::new();
+        while has_variables && let Some((before, rest)) = text.split_once("${") {
+            let malformed = || Malformed(format!("A policy variable in {text:.128} is malformed."));
+            let (inner, after) = rest.split_once('}').ok_or_else(malformed)?;
+            let variable = match inner.split_once(',') {
+                None if matches!(inner, "*" | "?" | "$") => Piece::Fixed(inner.into()),
+                None => Piece::Variable(Key::parse(inner.trim())?, None),
+                Some((key, default)) => {
+                    let default = default
+                        .trim()
+                        .strip_prefix('\'')
+                        .and_then(|rest| rest.strip_suffix('\''));
+                    Piece::Variable(
+                        Key::parse(key.trim())?,
+                        Some(default.ok_or_else(malformed)?.to_owned()),
+                    )
+                }
+            };
+            pieces.extend([fixed(before), variable]);
+            text = after;
+        }
+        pieces.push(fixed(text));
+        Ok(Pattern(pieces))
+    }
+
+    pub(crate) fn is_everything(&self) -> bool {
+        matches!(&self.0[..], [Piece::Fixed(bytes)] if bytes[..] == [ANY])
+    }
+
+    pub(crate) fn reads_request(&self) -> bool {
+        self.0
+            .iter()
+            .any(|piece| matches!(piece, Piece::Variable(key, _) if key.is_of_request))
+    }
+
+    /// None if a variable has no single value. Such a pattern matches nothing.
+    pub(crate) fn resolve(&self, facts: &Facts<'_>) -> Option<Cow<'_, [u8]>> {
+        if let [Piece::Fixed(bytes)] = &self.0[..] {
+            return Some(bytes.into());
+        }
+        let mut all = Vec::new();
+        for piece in &self.0 {
+            match piece {
+                Piece::Fixed(bytes) => all.extend(bytes),
+                Piece::Variable(key, default) => match &facts.values(key)[..] {
+                    [value] => all.extend(value.bytes()),
+                    [] => all.extend(default.as_ref()?.bytes()),
+                    _ => return None,
+                },
+            }
+        }
+        Some(all.into())
+    }
+}
+
+/// Matches without recursion, in at most the product of the two lengths.
+pub(crate) fn glob(pattern: &[u8], text: &str) -> bool {
+    let after_char = |at: usize| {
+        (at + 1..text.len())
+            .find(|next| text.is_char_boundary(*next))
+            .unwrap_or(text.len())
+    };
+    let (mut p, mut t, mut last_star) = (0, 0, None);
+    while t < text.len() {
+        match (pattern.get(p), last_star) {
+            (Some(&ANY), _) if p + 1 == pattern.len() => return true,
+            (Some(&ANY), _) => (p, last_star) = (p + 1, Some((p + 1, t))),
+            (Some(&ONE), _) => (p, t) = (p + 1, after_char(t)),
+            (Some(byte), _) if *byte == text.as_bytes()[t] => (p, t) = (p + 1, t + 1),
+            (_, Some((after_star, from))) => {
+                (p, t) = (after_star, after_char(from));
+                last_star = Some((p, t));
+            }
+            (_, None) => return false,
+        }
+    }
+    pattern[p..].iter().all(|byte| *byte == ANY)
+}
+
+/// Matches the six parts of an ARN one by one. A shorter pattern's last part stands for the rest.
+pub(crate) fn glob_arn(pattern: &[u8], arn: &str) -> bool {
+    let parts: Vec<&[u8]> = pattern.splitn(6, |byte| *byte == b':').collect();
+    let mut texts = arn.splitn(parts.len(), ':');
+    parts
+        .iter()
+        .all(|part| texts.next().is_some_and(|text| glob(part, text)))
+}

@@ -1,0 +1,177 @@
+//! The rules of the IAM user guide, as tables.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use crate::pattern::{glob, wildcards};
+use crate::{Circumstances, Kind, Named, Need, Policy, Principal, Rights};
+
+const ROLE: &str = "arn:aws:iam::123456789012:role/app";
+const SESSION: &str = "arn:aws:sts::123456789012:assumed-role/app/one";
+
+/// A policy of one statement, which allows everything but for `changes`.
+fn policy(kind: Kind, changes: &Value) -> Named {
+    let mut statement = changes.as_object().unwrap().clone();
+    for (name, usual) in [("Effect", "Allow"), ("Action", "*"), ("Resource", "*")] {
+        if !statement.contains_key(&format!("Not{name}")) {
+            statement.entry(name).or_insert(usual.into());
+        }
+    }
+    let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
+    ("p".into(), Arc::new(Policy::parse(&text, kind).unwrap()))
+}
+
+fn session(statements: &[Value]) -> Rights {
+    Rights {
+        principal: Principal::Role(ROLE.into()),
+        arn: SESSION.into(),
+        policies: statements
+            .iter()
+            .map(|it| policy(Kind::Identity, it))
+            .collect(),
+        keys: vec![("aws:PrincipalTag/star".into(), "*".into())],
+        ..Rights::root("123456789012")
+    }
+}
+
+fn allows(rights: &Rights, need: &Need) -> bool {
+    rights.judge(need, &Circumstances::default()).is_ok()
+}
+
+#[test]
+fn conditions_hold_as_the_guide_says() {
+    #[rustfmt::skip]
+    let cases = [
+        ("StringEquals", "a b", "b", true), ("StringEquals", "a*", "ab", false), ("StringEquals", "a", "", false),
+        ("StringNotEquals", "a b", "b", false), ("StringNotEquals", "a", "", true), ("StringEqualsIgnoreCase", "A", "a", true),
+        ("StringEqualsIfExists", "a", "", true), ("StringEqualsIfExists", "a", "b", false),
+        ("ForAllValues:StringEquals", "a b", "", true), ("ForAllValues:StringEquals", "a b", "a c", false),
+        ("ForAnyValue:StringEquals", "a b", "", false), ("ForAnyValue:StringEquals", "a b", "a c", true),
+        ("ForAllValues:StringNotLike", "a*", "b ab", false), ("ForAnyValue:StringNotLike", "a*", "b ab", true),
+        ("StringLike", "${aws:PrincipalTag/star}", "a", false), ("StringLike", "${*}", "*", true),
+        ("StringLike", "${aws:username}*", "a", false), ("StringEquals", "${aws:username,'a'}", "a", true),
+        ("NumericLessThan", "10", "9.5", true), ("NumericGreaterThan", "10", "10", false), ("NumericNotEquals", "1", "1.0", false),
+        ("DateGreaterThan", "2020-01-01", "2020-01-01T00:00:01Z", true), ("DateEquals", "60", "1970-01-01T01:01:00+01:00", true),
+        ("IpAddress", "192.0.2.0/24 2001:db8::/32", "2001:db8::1", true), ("NotIpAddress", "192.0.2.1", "192.0.2.1", false),
+        ("ArnLike", "arn:aws:rds:*:1:db:*", "arn:aws:rds:r:1:db:a", true), ("ArnLike", "arn:aws:rds:*:1:a", "arn:aws:rds:r:2:1:a", false),
+        ("Null", "true", "", true), ("Null", "false", "", false), ("Null", "false", "a", true), ("Bool", "false", "", false),
+    ];
+    for (operator, own, given, holds) in cases {
+        let rights = session(&[
+            json!({ "Condition": { operator: { "AWS:tagkeys": Vec::from_iter(own.split(' ')) } } }),
+        ]);
+        let need = Need::new("rds:Any", "*").key("aws:TagKeys", given.split_whitespace());
+        assert_eq!(allows(&rights, &need), holds, "{operator} {own} on {given}");
+    }
+}
+
+#[test]
+fn a_resources_policy_counts_by_whom_it_names() {
+    // Allowed without a policy of one's own, with one, and with one inside a boundary that allows nothing.
+    let cases = [
+        (Kind::Resource, SESSION, [true, true, true]),
+        (Kind::Resource, ROLE, [true, true, false]),
+        (Kind::Resource, "123456789012", [false, true, false]),
+        (Kind::Resource, "000000000000", [false, true, false]),
+        (
+            Kind::Key,
+            "arn:aws:iam::123456789012:root",
+            [false, true, false],
+        ),
+        (Kind::Key, "000000000000", [false, false, false]),
+    ];
+    let boundary = Some(policy(Kind::Identity, &json!({ "NotAction": "*" })));
+    let callers = [
+        session(&[]),
+        session(&[json!({})]),
+        Rights {
+            boundary,
+            ..session(&[json!({})])
+        },
+    ];
+    for (kind, name, expected) in cases {
+        let need = Need::new("kms:Decrypt", "arn:key").under(Some(
+            policy(kind, &json!({ "Principal": { "AWS": name } })).1,
+        ));
+        assert_eq!(
+            callers.each_ref().map(|rights| allows(rights, &need)),
+            expected,
+            "{name}"
+        );
+    }
+    let unreadable =
+        Need::new("dynamodb:Scan", "*").under(Some(Arc::new(Policy::stored("[]", Kind::Resource))));
+    assert!(
+        !allows(&callers[1], &unreadable) && allows(&Rights::root("123456789012"), &unreadable)
+    );
+}
+
+#[test]
+fn doubt_refuses() {
+    // Whether the statement grants an unknown call of S3 as an Allow, and whether it refuses one as a Deny.
+    let cases = [
+        (json!({ "Action": "S3:*" }), true, true),
+        (json!({ "Action": "s3:?" }), false, true),
+        (json!({ "Action": "rds:*" }), false, false),
+        (json!({ "NotAction": "s3:GetObject" }), false, true),
+        (json!({ "NotAction": "s3:*" }), false, false),
+        (json!({ "NotResource": "arn:aws:s3:::a" }), false, true),
+        (
+            json!({ "Condition": { "StringNotEquals": { "s3:prefix": "a" } } }),
+            false,
+            true,
+        ),
+        (
+            json!({ "Condition": { "Bool": { "aws:SecureTransport": true } } }),
+            false,
+            false,
+        ),
+    ];
+    for (mut statement, grants, refuses) in cases {
+        let need = Need::anywhere("s3:*");
+        assert_eq!(
+            allows(&session(std::slice::from_ref(&statement)), &need),
+            grants,
+            "{statement}"
+        );
+        statement["Effect"] = "Deny".into();
+        assert_ne!(
+            allows(&session(&[json!({}), statement.clone()]), &need),
+            refuses,
+            "{statement}"
+        );
+    }
+}
+
+#[test]
+fn all_short_patterns_match_as_their_definition_does() {
+    fn plain(pattern: &[char], text: &[char]) -> bool {
+        match (pattern, text) {
+            (['*', rest @ ..], _) => (0..=text.len()).any(|at| plain(rest, &text[at..])),
+            ([own, rest @ ..], [first, others @ ..]) => {
+                (*own == '?' || own == first) && plain(rest, others)
+            }
+            _ => pattern.is_empty() && text.is_empty(),
+        }
+    }
+    let word = |length, number: usize| {
+        Vec::from_iter((0..length).map(|at| ['é', 'è', '*', '?'][number >> (2 * at) & 3]))
+    };
+    let words = Vec::from_iter(
+        (0..=4).flat_map(|length| (0..1 << (2 * length)).map(move |number| word(length, number))),
+    );
+    for (pattern, text) in words
+        .iter()
+        .flat_map(|pattern| words.iter().map(move |text| (pattern, text)))
+    {
+        assert_eq!(
+            glob(
+                &wildcards(&String::from_iter(pattern)),
+                &String::from_iter(text)
+            ),
+            plain(pattern, text),
+            "{pattern:?} {text:?}"
+        );
+    }
+}

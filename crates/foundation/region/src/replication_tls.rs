@@ -1,0 +1,61 @@
+//! An authority for each resource, which signs the certificates that its engines show to a source.
+//!
+//! All of a region's have the same key, which no engine gets. They differ in their names, and a certificate is valid only
+//! under the name that it gives as its issuer. So every node can make any resource's authority, and none is stored.
+
+use rcgen::{ExtendedKeyUsagePurpose, KeyIdMethod, KeyPair};
+use sha2::{Digest, Sha256};
+
+use crate::ca::{CaError, CertificateAuthority, authority_params};
+use crate::engine_tls::{EngineIssuer, IssuedCertificate};
+
+/// The authority of one resource.
+#[derive(Debug, Clone)]
+pub struct ReplicationAuthority(CertificateAuthority);
+
+impl ReplicationAuthority {
+    /// A key for a region's authorities, as PEM.
+    ///
+    /// # Errors
+    /// When no key can be made.
+    pub fn make_key() -> Result<String, CaError> {
+        Ok(KeyPair::generate()?.serialize_pem())
+    }
+
+    /// The authority of the resource with this id.
+    ///
+    /// # Errors
+    /// When the key cannot be read.
+    pub fn of(key_pem: &str, resource_id: &str) -> Result<ReplicationAuthority, CaError> {
+        let mut params = authority_params(resource_id, 0);
+        // Some libraries look an authority up by this, and not by its name.
+        params.key_identifier_method =
+            KeyIdMethod::PreSpecified(Sha256::digest(resource_id)[..20].to_vec());
+        params.use_authority_key_identifier_extension = false;
+        Ok(ReplicationAuthority(CertificateAuthority {
+            certificate_pem: params.self_signed(&KeyPair::from_pem(key_pem)?)?.pem(),
+            key_pem: key_pem.to_owned(),
+        }))
+    }
+
+    /// Its certificate, for the servers that admit the resource.
+    #[must_use]
+    pub fn certificate_pem(&self) -> &str {
+        self.0.certificate_pem()
+    }
+
+    /// As [`EngineIssuer::client`], with the same subject. Servers are still verified against the region's root.
+    ///
+    /// # Errors
+    /// When the name cannot stand in a certificate.
+    pub fn client(&self, user: &str, region: &EngineIssuer) -> Result<IssuedCertificate, CaError> {
+        let (chain_pem, key_pem) =
+            self.0
+                .issue(user, Vec::new(), vec![ExtendedKeyUsagePurpose::ClientAuth])?;
+        Ok(IssuedCertificate {
+            chain_pem,
+            key_pem,
+            root_pem: region.root_pem.clone(),
+        })
+    }
+}

@@ -1,0 +1,49 @@
+//! Rights and the audit trail, wired into gateways and nodes.
+
+use std::sync::Arc;
+
+use quorate_base::RegionName;
+use quorate_control::Catalog;
+use quorate_iam::{Enforcement, Gate, IamService, StsService};
+use quorate_installation::config::Config;
+use quorate_installation::reach::GatewayRegion;
+use quorate_wire::service::Service;
+
+pub(crate) fn gate(regions: Vec<(RegionName, Catalog)>, config: &Config) -> Arc<Gate> {
+    Gate::start(
+        regions,
+        config.policies.unwrap_or(Enforcement::Enforce),
+        config.audit_data_events,
+    )
+}
+
+/// Adds IAM, STS and CloudTrail to a gateway's services, and returns the gate before them all.
+pub(crate) fn add_services(
+    services: &mut Vec<Arc<dyn Service>>,
+    regions: &[GatewayRegion],
+    config: &Config,
+) -> Arc<Gate> {
+    let is_for_tests = config.is_for_tests;
+    if !is_for_tests && matches!(config.policies, Some(Enforcement::Log | Enforcement::Off)) {
+        tracing::warn!("the setting `policies` is not \"enforce\", so every key may do everything");
+    }
+    let gate = gate(
+        regions
+            .iter()
+            .map(|region| (region.name().clone(), region.remote.catalog()))
+            .collect(),
+        config,
+    );
+    let directory = gate.directory.clone();
+    services.push(Arc::new(IamService {
+        directory: directory.clone(),
+        is_preferred: config.own_iam,
+        is_for_tests,
+    }));
+    services.push(Arc::new(StsService {
+        directory,
+        is_for_tests,
+    }));
+    services.push(gate.trail.clone());
+    gate
+}

@@ -1,0 +1,130 @@
+//! The moments to which databases can be restored, and when that was last tried.
+
+use serde::Serialize;
+
+use quorate_backup::Restorable;
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{Catalog, Stored};
+use quorate_dynamodb::model::{
+    Backup, BackupKind, BackupState, FailedRestore, Filling, TableRecord,
+};
+use quorate_installation::reach::GatewayRegion;
+use quorate_rds::clusters::backup as cluster_backup;
+use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
+use quorate_rds::decide::backup::{automated_of, restorable_to};
+use quorate_rds::model::{Instance, InstanceBackup, Snapshot, name_told};
+
+#[derive(Serialize)]
+pub(crate) struct BackupRow {
+    region: RegionName,
+    pub(crate) id: String,
+    pub(crate) engine: String,
+    /// The first moment that can be restored.
+    pub(crate) earliest: Option<UnixMillis>,
+    /// The last one.
+    pub(crate) latest: Option<UnixMillis>,
+    /// The first and last moment of each stretch between gaps.
+    stretches: Vec<(UnixMillis, UnixMillis)>,
+    /// When a backup was last restored for a test, and was whole.
+    pub(crate) proved_at: Option<UnixMillis>,
+    /// How long that took.
+    pub(crate) proved_in_ms: Option<u64>,
+    /// Why the last test failed, or the last step of a table's backup.
+    pub(crate) failure: Option<String>,
+}
+
+impl BackupRow {
+    fn new(region: &RegionName, id: String, engine: String, stretches: &[Restorable]) -> BackupRow {
+        BackupRow {
+            region: region.clone(),
+            id,
+            engine,
+            earliest: stretches.first().map(|stretch| stretch.earliest),
+            latest: stretches.last().map(|stretch| stretch.latest),
+            stretches: stretches
+                .iter()
+                .map(|it| (it.earliest, it.latest))
+                .collect(),
+            proved_at: None,
+            proved_in_ms: None,
+            failure: None,
+        }
+    }
+}
+
+/// The continuous backups of tables, and the other backups and restores that are in trouble.
+async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec<BackupRow>> {
+    let row = |id, failure| BackupRow {
+        failure,
+        ..BackupRow::new(region, id, String::from("dynamodb"), &[])
+    };
+    let mut rows = Vec::new();
+    for Stored { record, .. } in catalog.list::<Backup>().await? {
+        let goes_on =
+            record.state == BackupState::Open && matches!(record.kind, BackupKind::Continuous(_));
+        let (earliest, latest) = goes_on.then(|| record.window(UnixMillis::now())).unzip();
+        if goes_on || record.trouble.is_some() {
+            rows.push(BackupRow {
+                earliest,
+                latest,
+                stretches: Vec::from_iter(earliest.zip(latest)),
+                ..row(record.table_name, record.trouble)
+            });
+        }
+    }
+    for Stored { id, record, .. } in catalog.list::<TableRecord>().await? {
+        if let Some(Filling::Restore {
+            trouble: Some(why), ..
+        }) = record.filling
+        {
+            rows.push(row(id, Some(format!("the restore is not finished: {why}"))));
+        }
+    }
+    for Stored { id, record, .. } in catalog.list::<FailedRestore>().await? {
+        rows.push(row(
+            id,
+            Some(format!("the restore has failed: {}", record.why)),
+        ));
+    }
+    Ok(rows)
+}
+
+/// The automated backups of instances, clusters and tables.
+pub(crate) async fn rows(region: &GatewayRegion) -> anyhow::Result<Vec<BackupRow>> {
+    let (now, mut rows) = (UnixMillis::now(), Vec::new());
+    let catalog = region.remote.catalog();
+    let snapshots: Vec<Stored<Snapshot>> = catalog.list().await?;
+    for Stored { id, record, .. } in catalog.list::<Instance>().await? {
+        let log = catalog.view().read::<InstanceBackup>(&record.resource_id)?;
+        let log = log.map(|log| log.record).unwrap_or_default();
+        let own = automated_of(&snapshots, &record.resource_id);
+        let days = record.settings.backup_retention_days;
+        let stretches = restorable_to(&log, &own, days, now);
+        rows.push(BackupRow {
+            proved_at: log.proved.map(|proved| proved.at),
+            proved_in_ms: log.proved.map(|proved| proved.took_ms),
+            failure: log.trial.and_then(|trial| trial.failure),
+            ..BackupRow::new(
+                region.name(),
+                name_told(&id).to_owned(),
+                record.settings.engine,
+                &stretches,
+            )
+        });
+    }
+    let snapshots: Vec<Stored<ClusterSnapshot>> = catalog.list().await?;
+    for Stored { id, record, .. } in catalog.list::<Cluster>().await? {
+        let log = catalog.view().read::<ClusterBackup>(&record.resource_id)?;
+        let log = log.map(|log| log.record);
+        let stretches = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now);
+        let trials = log.map(|log| log.trials).unwrap_or_default();
+        rows.push(BackupRow {
+            proved_at: trials.passed.map(|passed| passed.at),
+            proved_in_ms: trials.passed.map(|passed| passed.took_ms),
+            failure: trials.failure,
+            ..BackupRow::new(region.name(), id, record.settings.engine, &stretches)
+        });
+    }
+    rows.extend(of_tables(region.name(), &catalog).await?);
+    Ok(rows)
+}

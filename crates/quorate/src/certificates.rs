@@ -1,0 +1,86 @@
+//! Keeps the certificate of the API's port current: from the operator's files, or from the region's nodes.
+
+use std::time::{Duration, Instant};
+
+use tokio_util::sync::CancellationToken;
+
+use quorate_gateway::front_door::DoorTls;
+use quorate_installation::config::Config;
+use quorate_installation::reach::GatewayRegion;
+use quorate_installation::tls::CertificateFiles;
+use quorate_region::api_certificate;
+
+/// Files are compared by content: renewals replace links, keep times, and write the two files one after the other.
+const READ_EVERY: Duration = Duration::from_secs(1);
+const RETRY_MIN: Duration = Duration::from_millis(50);
+const RETRY_MAX: Duration = Duration::from_secs(5);
+/// After this time without any certificate, other regions than the first may sign.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Installs the operator's certificate, and then each usable change of its files.
+pub(crate) fn follow_files(
+    files: CertificateFiles,
+    door: DoorTls,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
+    let mut in_use = files.install(&door, None)?;
+    tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+        let mut last_error = String::new();
+        loop {
+            tokio::time::sleep(READ_EVERY).await;
+            match files.install(&door, Some(&in_use)) {
+                Ok(read) => (in_use, last_error) = (read, String::new()),
+                Err(error) if format!("{error:#}") == last_error => {}
+                Err(error) => {
+                    last_error = format!("{error:#}");
+                    tracing::warn!(error = last_error, "the API keeps its earlier certificate");
+                }
+            }
+        }
+    }));
+    Ok(())
+}
+
+/// Has the first region sign a certificate, again and again. Does nothing if the operator has one.
+pub(crate) fn follow_regions(
+    config: &Config,
+    regions: &[GatewayRegion],
+    door: &DoorTls,
+    stop: &CancellationToken,
+) {
+    if config.tls_certificate.is_none() {
+        let every = Duration::from_millis(config.tls_renew_every_ms);
+        let renewing = renew(regions.to_vec(), config.api_names(), door.clone(), every);
+        tokio::spawn(stop.clone().run_until_cancelled_owned(renewing));
+    }
+}
+
+async fn renew(regions: Vec<GatewayRegion>, names: Vec<String>, door: DoorTls, every: Duration) {
+    let mut patience = PATIENCE;
+    loop {
+        let (began, mut signers, mut has_warned) = (Instant::now(), &regions[..1], false);
+        while let Err(error) = fetch(signers, &names, &door).await {
+            if began.elapsed() > patience && !has_warned {
+                tracing::warn!(%error, "no node of the first region signs a certificate for the API");
+                (signers, has_warned) = (&regions, true);
+            }
+            tokio::time::sleep((began.elapsed() / 10).clamp(RETRY_MIN, RETRY_MAX)).await;
+        }
+        // Clients may trust the first region alone, and its certificate outlasts two periods.
+        patience = every.max(PATIENCE);
+        tokio::time::sleep(every).await;
+    }
+}
+
+async fn fetch(regions: &[GatewayRegion], names: &[String], door: &DoorTls) -> anyhow::Result<()> {
+    let mut last = anyhow::anyhow!("there is no node");
+    for region in regions {
+        for node in region.identity.map.voters() {
+            match api_certificate::ask(&region.caller, node, names).await {
+                Ok(issued) => return Ok(door.install(&issued.chain_pem, &issued.key_pem)?),
+                Err(error) => last = error.into(),
+            }
+        }
+    }
+    Err(last)
+}

@@ -1,0 +1,149 @@
+//! Finds a resource by its name, through the APIs.
+
+use anyhow::{Context, bail, ensure};
+use serde_json::Value;
+
+use quorate_installation::client::{ApiClient, Call, Refusal};
+use quorate_wire::client::{at, from_xml, text};
+
+/// One kind of resource, and the paths into its description.
+struct Kind {
+    prefix: &'static str,
+    /// As in `DBInstance`, whose action is `DescribeDBInstances`.
+    noun: &'static str,
+    id: &'static str,
+    /// The first one that is there counts.
+    writer: &'static [&'static str],
+    reader: &'static [&'static str],
+}
+
+#[rustfmt::skip]
+const KINDS: [Kind; 5] = [
+    Kind { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
+    Kind { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    Kind {
+        prefix: "cache", noun: "ReplicationGroup", id: "ReplicationGroupId",
+        writer: &["ConfigurationEndpoint", "NodeGroups.PrimaryEndpoint"], reader: &["NodeGroups.ReaderEndpoint"],
+    },
+    Kind { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
+    Kind { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+];
+
+/// A resource and one of its endpoints.
+pub(super) struct Target {
+    described: Value,
+    pub(super) host: String,
+    pub(super) port: String,
+}
+
+impl Kind {
+    async fn describe(&self, api: &ApiClient, id: &str) -> anyhow::Result<Option<Value>> {
+        let action = format!("Describe{}s", self.noun);
+        let mut parameters = vec![(self.id, id)];
+        parameters.extend((self.noun == "CacheCluster").then_some(("ShowCacheNodeInfo", "true")));
+        let call = if self.prefix == "cache" {
+            Call::caches
+        } else {
+            Call::rds
+        };
+        // The services differ in the names that they take.
+        let is_absent =
+            |it: &Refusal| it.code.contains("NotFound") || it.code == "InvalidParameterValue";
+        let answer = match api.call(call(&action, &parameters)).await {
+            Err(error) if error.downcast_ref().is_some_and(is_absent) => return Ok(None),
+            answer => from_xml(str::from_utf8(&answer?)?)?,
+        };
+        Ok(at(&answer, &format!("{action}Result.{}s", self.noun))
+            .pop()
+            .cloned())
+    }
+}
+
+impl Target {
+    pub(super) async fn find(
+        api: &ApiClient,
+        name: &str,
+        wants_reader: bool,
+    ) -> anyhow::Result<Target> {
+        let (prefix, id) = name.split_once(':').unwrap_or(("", name));
+        ensure!(!id.is_empty(), "the name is empty");
+        let mut found = Vec::new();
+        for kind in KINDS
+            .iter()
+            .filter(|kind| ["", kind.prefix].contains(&prefix))
+        {
+            found.extend(
+                kind.describe(api, id)
+                    .await?
+                    .map(|described| (kind, described)),
+            );
+        }
+        // A group may have the name of the node that it was made from.
+        found.dedup_by_key(|(kind, _)| kind.prefix);
+        let (kind, described) = match &found[..] {
+            [] => bail!(
+                "{} has no database or cache `{name}`. `quorate status` lists them. For a DynamoDB table, use `quorate env`",
+                api.region
+            ),
+            [one] => one.clone(),
+            [(one, _), (other, _), ..] => bail!(
+                "several resources have this name: say {}:{id} or {}:{id}",
+                one.prefix,
+                other.prefix
+            ),
+        };
+        // Its endpoint would hold the connection, as in a failover.
+        let is_stopped = |member| text(&described, member) == "stopped";
+        ensure!(
+            !is_stopped("Status") && !is_stopped("DBInstanceStatus"),
+            "{id} is stopped"
+        );
+        let (paths, lack) = match wants_reader {
+            true => (kind.reader, "no reader endpoint"),
+            false => (kind.writer, "no endpoint yet"),
+        };
+        let endpoint = paths.iter().flat_map(|path| at(&described, path)).next();
+        let (host, port) = match endpoint.with_context(|| format!("{id} has {lack}"))? {
+            Value::String(host) => (host.clone(), text(&described, "Port")),
+            endpoint => (text(endpoint, "Address"), text(endpoint, "Port")),
+        };
+        Ok(Target {
+            described,
+            host,
+            port,
+        })
+    }
+
+    /// A member of its description, unless that is missing or empty.
+    pub(super) fn member(&self, path: &str) -> Option<String> {
+        Some(text(&self.described, path)).filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn is(&self, flag: &str) -> bool {
+        text(&self.described, flag) == "true"
+    }
+
+    /// The master user's password, if RDS manages it. A cluster's member has the cluster's, and a replica its source's.
+    pub(super) async fn password(&self, api: &ApiClient) -> anyhow::Result<Option<String>> {
+        if let Some(arn) = self.member("MasterUserSecret.SecretArn") {
+            let answer: Value = serde_json::from_slice(&api.call(Call::secret_value(&arn)).await?)?;
+            return Ok(Some(text(
+                &serde_json::from_str(&text(&answer, "SecretString"))?,
+                "password",
+            )));
+        }
+        let cluster = self
+            .member("DBInstanceIdentifier")
+            .and(self.member("DBClusterIdentifier"));
+        let source = self
+            .member("ReadReplicaSourceDBInstanceIdentifier")
+            .filter(|id| !id.starts_with("arn:"));
+        match cluster
+            .map(|id| format!("cluster:{id}"))
+            .or(source.map(|id| format!("db:{id}")))
+        {
+            Some(holder) => Box::pin(Target::find(api, &holder, false).await?.password(api)).await,
+            None => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The account and the confinement of a node's engines.
+
+use std::path::Path;
+
+use anyhow::Context;
+
+use quorate_archive::ArchiveConfig;
+use quorate_engines::fscrypt::{Sealing, sealing_of};
+use quorate_engines::guard::GuardProgram;
+use quorate_engines::{Confinement, EngineAccount, Means};
+use quorate_installation::config::Config;
+use quorate_installation::data_key::KeySource;
+use quorate_installation::layout::Layout;
+
+/// The account of the node in `folder`. The means in force are noted for `quorate doctor`, which may have other rights.
+pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<EngineAccount> {
+    let mut account = EngineAccount::resolve(Some(&config.engine_account))?;
+    account.shut_out_others(folder)?;
+    account.can_reach(folder)?;
+    let node = std::path::absolute(folder)?;
+    let data = node
+        .ancestors()
+        .find(|above| above.ends_with("regions"))
+        .and_then(Path::parent);
+    let mut hidden: Vec<_> = data
+        .into_iter()
+        .chain(config.file.as_deref())
+        .map(Path::to_path_buf)
+        .collect();
+    if let Some(ArchiveConfig::Folder(archive)) = &config.archive {
+        hidden.push(archive.clone());
+    }
+    for source in [&config.root_key, &config.former_root_key] {
+        if let Some(KeySource::File(key)) = source {
+            hidden.push(key.clone());
+        }
+    }
+    let means = account.confine(Confinement {
+        means: Means::probe(&GuardProgram::own())
+            .context("cannot find out how to confine engines")?,
+        node,
+        readable: config.engine_read_paths.clone(),
+        hidden,
+    });
+    tracing::info!(?means, gaps = ?means.gaps(), "the confinement of engines");
+    if let Err(error) = std::fs::write(
+        Layout::confinement_note(folder),
+        serde_json::to_vec(&means)?,
+    ) {
+        tracing::warn!(%error, "the doctor will not know how engines are confined");
+    }
+    Ok(account)
+}
+
+/// Whether the node in `folder` must seal the files of encrypted resources, and is not known to be able to.
+pub(crate) fn refuses_encrypted(folder: &Path, config: &Config) -> bool {
+    config.require_sealed_storage
+        && !matches!(sealing_of(folder), Ok(Sealing::Plain | Sealing::Sealed))
+}

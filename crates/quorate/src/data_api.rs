@@ -1,0 +1,139 @@
+//! The clusters and the secrets that the Data API is told of.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, HeaderValue};
+use serde_json::{Value, json};
+
+use quorate_data_api::{Dialect, Directory, Refusal, Writer};
+use quorate_gateway::forward::Forwarder;
+use quorate_installation::reach::GatewayRegion;
+use quorate_rds::clusters::model::Cluster;
+use quorate_wire::access::{Depth, Need, unavailable};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::{Call, Service, Side};
+
+pub(crate) struct LiveDirectory {
+    pub(crate) regions: Vec<GatewayRegion>,
+    pub(crate) endpoint_address: IpAddr,
+    pub(crate) secrets: Arc<dyn Service>,
+    pub(crate) forwarder: Arc<Forwarder>,
+}
+
+impl LiveDirectory {
+    fn is_forwarded(&self, call: &Call) -> bool {
+        self.forwarder.serves(self.secrets.signing_name()) && self.secrets.side(call) == Side::There
+    }
+}
+
+#[async_trait]
+impl Directory for LiveDirectory {
+    async fn writer(&self, call: &Call, arn: &str) -> Result<Writer, Refusal> {
+        let off = || Refusal::NotEnabled(arn.to_owned());
+        let region = self
+            .regions
+            .iter()
+            .find(|it| *it.name() == call.region)
+            .ok_or_else(off)?;
+        let prefix = format!("arn:aws:rds:{}:{}:cluster:", call.region, call.account);
+        let id = arn
+            .strip_prefix(&prefix)
+            .ok_or_else(off)?
+            .to_ascii_lowercase();
+        let stored = region.remote.catalog().read::<Cluster>(&id).await;
+        let stored = stored.map_err(|error| Refusal::Unavailable(error.to_string()))?;
+        let cluster = stored
+            .map(|it| it.record)
+            .filter(|it| it.settings.http_endpoint)
+            .ok_or_else(off)?;
+        if cluster.members.is_empty() {
+            return Err(Refusal::NoInstance);
+        }
+        Ok(Writer {
+            address: cluster.endpoints.writer.on(self.endpoint_address),
+            dialect: match cluster.settings.engine.as_str() {
+                "aurora-postgresql" => Dialect::Postgres,
+                _ => Dialect::Mysql,
+            },
+            authority: region.identity.root_pem().into(),
+        })
+    }
+
+    async fn needs(
+        &self,
+        call: &Call,
+        action: String,
+        cluster: &str,
+        secret: &str,
+    ) -> Result<Vec<Need>, FrontDoorError> {
+        let (arn, reading) = (cluster.to_ascii_lowercase(), value_call(call, secret));
+        let mut needs = if self.is_forwarded(&reading) {
+            vec![Need::anywhere("secretsmanager:GetSecretValue")]
+        } else {
+            self.secrets.needs(&reading, Depth::Keys).await?
+        };
+        let region = self.regions.iter().find(|it| *it.name() == call.region);
+        let stored = region
+            .zip(arn.rsplit(':').next())
+            .map(|(region, id)| region.remote.catalog().view().read::<Cluster>(id));
+        let tags = stored
+            .transpose()
+            .map_err(unavailable)?
+            .flatten()
+            .into_iter()
+            .flat_map(|it| it.record.tags);
+        needs.insert(
+            0,
+            Need::new(action, arn).resource_tags(tags.map(|tag| (tag.key, tag.value))),
+        );
+        Ok(needs)
+    }
+
+    async fn secret(&self, call: &Call, arn: &str) -> Result<String, Refusal> {
+        let call = value_call(call, arn);
+        let service = self.secrets.signing_name();
+        let answer = if self.is_forwarded(&call) {
+            self.forwarder
+                .call(service, call)
+                .await
+                .map_err(|error| Refusal::NoSecret(error.message))?
+        } else {
+            self.secrets.call(call).await
+        };
+        if !answer.status().is_success() {
+            let why = String::from_utf8_lossy(answer.body());
+            return Err(Refusal::NoSecret(format!(
+                "Error fetching secret {arn:.200}: {why:.300}"
+            )));
+        }
+        let members: Value =
+            serde_json::from_slice(answer.body()).map_err(|_| Refusal::InvalidSecret)?;
+        members["SecretString"]
+            .as_str()
+            .map(str::to_owned)
+            .ok_or(Refusal::InvalidSecret)
+    }
+}
+
+/// `GetSecretValue` for the same caller.
+fn value_call(call: &Call, arn: &str) -> Call {
+    let mut headers = HeaderMap::new();
+    headers.insert(
+        "x-amz-target",
+        HeaderValue::from_static("secretsmanager.GetSecretValue"),
+    );
+    headers.insert(
+        CONTENT_TYPE,
+        HeaderValue::from_static("application/x-amz-json-1.1"),
+    );
+    let body = json!({ "SecretId": arn }).to_string().into();
+    Call {
+        target: String::from("/"),
+        headers,
+        body,
+        ..call.clone()
+    }
+}

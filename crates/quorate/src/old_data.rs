@@ -1,0 +1,45 @@
+//! Seals what an older release left in a node's stores, while the node serves.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_control::Lease;
+use quorate_journal::sealed::OldValues;
+use quorate_volume::SegmentHost;
+
+const SUBJECT: &str = "unsealed data";
+const RETRY_AFTER: Duration = Duration::from_secs(300);
+
+/// Returns once all is sealed. Until then the node's session carries a warning.
+pub(crate) async fn seal_old_data(node: PathBuf, segments: Arc<SegmentHost>, lease: Lease) {
+    loop {
+        let (databases, store) = (OldValues::below(&node), segments.store_with_old_data());
+        if databases.is_empty() && store.is_none() {
+            return lease.warn(SUBJECT, None);
+        }
+        lease.warn(
+            SUBJECT,
+            Some(String::from(
+                "The data of an older release is being sealed.",
+            )),
+        );
+        let work = move || {
+            databases.iter().try_for_each(OldValues::seal)?;
+            anyhow::Ok(store.map_or(Ok(()), |store| store.seal_old_data())?)
+        };
+        // A thread of its own, which a node that stops does not wait for.
+        let (done, result) = tokio::sync::oneshot::channel();
+        std::thread::spawn(move || done.send(work()));
+        if let Err(why) = result.await.unwrap_or_else(|ended| Err(ended.into())) {
+            lease.warn(
+                SUBJECT,
+                Some(format!(
+                    "The data of an older release is not sealed yet: {}.",
+                    why.root_cause()
+                )),
+            );
+            tokio::time::sleep(RETRY_AFTER).await;
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! A serverless member: its capacity follows its load, and its engine stops while it is paused.
+
+use std::time::{Duration, Instant};
+
+use tokio::task::JoinSet;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Progress, Txn};
+use quorate_engines::{EngineError, HostUsage};
+use quorate_rds::agent::{StepError, metric_subjects};
+use quorate_rds::clusters::model::{AuroraEngineState, Capacity};
+use quorate_rds::clusters::records;
+use quorate_rds::events::instance_event;
+use quorate_rds::model::{EventCategory, MemberState};
+use quorate_volume::protocol::VolumeId;
+use quorate_volume::redo::RedoSource;
+
+use crate::agent::engine::{Server, Stop};
+use crate::agent::layout::layout_of;
+use crate::agent::look::Look;
+use crate::agent::member::Member;
+use crate::decide::capacity::Demand;
+
+const MEASURE_EVERY: Duration = Duration::from_secs(1);
+/// The time for gateways to learn of a pause, and for a connection that they let through before to log in.
+const DRAIN: Duration = Duration::from_secs(1);
+/// Longer than a mount keeps records that nobody syncs.
+const SETTLE_EVERY: Duration = Duration::from_millis(100);
+const SETTLE_WITHIN: Duration = Duration::from_secs(3);
+
+/// The observations of one running engine.
+#[derive(Default)]
+pub(super) struct Meter {
+    demand: Demand,
+    /// The time of the last measurement, the processor time until then, and the capacity since.
+    last: Option<(Instant, f64, Capacity)>,
+    /// The capacity that its cache was sized for.
+    cache: Option<Capacity>,
+    resizing: JoinSet<Result<(), EngineError>>,
+    /// The last counts of sessions. A higher one shows connections that are too short to be seen.
+    sessions: [Option<f64>; 3],
+    idle_since: Option<Instant>,
+    draining_since: Option<Instant>,
+    has_outgrown_host: bool,
+}
+
+impl Meter {
+    async fn look_for_clients(&mut self, server: &Server) -> Result<(), EngineError> {
+        // An engine that does not answer is not known to be idle.
+        let since = self.idle_since.take();
+        let activity = server.sql.activity().await?;
+        let highest = self
+            .sessions
+            .into_iter()
+            .flatten()
+            .reduce(f64::max)
+            .unwrap_or(activity.sessions);
+        if activity.connections == 0.0 && activity.sessions <= highest {
+            self.idle_since = since.or_else(|| Some(Instant::now()));
+        }
+        self.sessions.rotate_right(1);
+        self.sessions[0] = Some(activity.sessions);
+        Ok(())
+    }
+
+    fn resize_cache(&mut self, server: &Server, capacity: Capacity) {
+        if let Some(Ok(Err(error))) = self.resizing.try_join_next() {
+            tracing::info!(%error, "the cache is not resized yet");
+            self.cache = None;
+        }
+        if self.cache != Some(capacity)
+            && self.resizing.is_empty()
+            && let Some(work) = server.cluster.resize_cache(capacity.cache_bytes())
+        {
+            self.resizing.spawn(work);
+            self.cache = Some(capacity);
+        }
+    }
+}
+
+impl Member {
+    pub(super) async fn keep_capacity(&mut self, look: &Look) -> Result<(), StepError> {
+        let (Some(server), Some(meter), Some(scaling)) = (
+            self.server(),
+            &mut self.meter,
+            look.cluster().scaling_of(look.member()),
+        ) else {
+            return Ok(());
+        };
+        if meter.draining_since.take().is_some() {
+            meter.idle_since = None;
+        }
+        if meter
+            .last
+            .is_some_and(|(at, ..)| at.elapsed() < MEASURE_EVERY)
+        {
+            return Ok(());
+        }
+        let (usage, host) = (
+            server.process().usage().await?,
+            HostUsage::read().map_err(EngineError::io("measure the host"))?,
+        );
+        if let Some((at, cpu_s, granted)) = meter.last {
+            meter.demand.note(
+                granted,
+                (usage.cpu_s - cpu_s) / at.elapsed().as_secs_f64(),
+                usage.memory_bytes,
+            );
+        }
+        let of_host = Capacity((host.memory_bytes / Capacity::STEP.memory_bytes() as f64) as u16)
+            .max(Capacity::STEP);
+        let (wanted, measured_at) = (meter.demand.wanted(scaling), Instant::now());
+        let granted = wanted.min(of_host);
+        if meter.last.is_none_or(|(.., before)| before != granted) {
+            server
+                .process()
+                .grant(granted.cpus(), granted.memory_bytes())
+                .await?;
+        }
+        let is_first = meter
+            .last
+            .replace((measured_at, usage.cpu_s, granted))
+            .is_none();
+        let recorder = &self.host.base.recorder;
+        let figures = [
+            ("ServerlessDatabaseCapacity", "Count", Some(granted.acus())),
+            (
+                "ACUUtilization",
+                "Percent",
+                Some(100.0 * granted.acus() / scaling.max.acus()),
+            ),
+        ];
+        recorder.sample(
+            &metric_subjects(look.name(), Some((look.cluster_id(), look.writes()))),
+            recorder.period().0,
+            &figures,
+        );
+        // The client that an engine was started for comes first.
+        if is_first {
+            return Ok(());
+        }
+        if scaling.pauses() {
+            meter.look_for_clients(&server).await?;
+        }
+        meter.resize_cache(&server, granted);
+        if wanted > granted && !std::mem::replace(&mut meter.has_outgrown_host, true) {
+            let message = format!(
+                "The DB instance gets {} ACUs and not {}, because its host has no more memory.",
+                granted.acus(),
+                wanted.acus()
+            );
+            self.announce(look, &message).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_idle(&self, look: &Look) -> bool {
+        let since = self.meter.as_ref().and_then(|meter| meter.idle_since);
+        since
+            .zip(look.cluster().settings.scaling)
+            .is_some_and(|(since, scaling)| {
+                scaling.pauses()
+                    && since.elapsed().as_secs()
+                        >= u64::from(scaling.pause_after_s) * self.host.base.recorder.minute_s()
+                            / 60
+            })
+    }
+
+    /// One step towards sleep, or one look during it.
+    pub(super) async fn pause(&mut self, look: &Look) -> Result<Progress, StepError> {
+        if look.member().state == MemberState::Running
+            && let (Some(server), Some(meter)) = (self.server(), &mut self.meter)
+        {
+            let is_followed = look.writes()
+                && look
+                    .cluster()
+                    .readers()
+                    .any(|(_, reader)| reader.state == MemberState::Running);
+            let is_drained = meter
+                .draining_since
+                .get_or_insert_with(Instant::now)
+                .elapsed()
+                >= DRAIN;
+            if !is_drained || is_followed {
+                return Ok(Progress::Waiting);
+            }
+            meter.look_for_clients(&server).await?;
+            if !self.is_idle(look) {
+                self.announce(look, "Pause was canceled for the DB instance.")
+                    .await?;
+                return self.resume(look).await;
+            }
+            // Any change since this look may have been a resume, with a client behind it.
+            let unchanged = |cluster: &_, at: &records::At<'_>| {
+                records::member_falls_asleep(cluster, at).filter(|_| cluster == look.cluster())
+            };
+            look.change(&self.host, unchanged).await?;
+            return Ok(Progress::Done);
+        }
+        if !look.member().sleeps() || self.mount.is_some() {
+            if look.writes()
+                && self
+                    .mount_state()
+                    .is_some_and(|state| state.ended.is_none())
+            {
+                self.end_engine(Stop::InOrder).await;
+                self.let_segments_learn_the_end(look).await?;
+            }
+            self.end_all(Stop::InOrder).await;
+            self.tell_state(look, AuroraEngineState::Down, Some(String::from("paused")));
+            if look
+                .try_change(&self.host, None, records::member_sleeps)
+                .await?
+            {
+                self.announce(look, "Successfully paused the DB instance.")
+                    .await?;
+            }
+            return Ok(Progress::Done);
+        }
+        if look.parameters()?.digest != look.member().parameters_applied.digest {
+            return self.resume(look).await;
+        }
+        Ok(Progress::Asleep)
+    }
+
+    /// Segments learn from the writer's next heartbeat that its last records are complete. Without that they cannot be archived.
+    async fn let_segments_learn_the_end(&self, look: &Look) -> Result<(), StepError> {
+        let (catalog, volume) = (
+            &self.host.base.catalog,
+            VolumeId(look.cluster().resource_id.clone()),
+        );
+        let Some(layout) = layout_of(catalog.view(), &volume)? else {
+            return Ok(());
+        };
+        let source = RedoSource::new(
+            self.host.caller.clone(),
+            layout,
+            self.host.base.config.node.clone(),
+            rand::random(),
+        );
+        let learned = async {
+            let mut before = None;
+            // A connection that resumes the member does not wait for this.
+            while look.is_current(catalog) {
+                let end = source
+                    .complete()
+                    .await
+                    .ok()
+                    .and_then(|known| known.bound.filter(|bound| *bound <= known.vdl));
+                if std::mem::replace(&mut before, end) == end && end.is_some() {
+                    return;
+                }
+                tokio::time::sleep(SETTLE_EVERY).await;
+            }
+        };
+        if tokio::time::timeout(SETTLE_WITHIN, learned).await.is_err() {
+            tracing::warn!(%volume, "segments did not learn the end of the log before the pause");
+        }
+        Ok(())
+    }
+
+    async fn resume(&self, look: &Look) -> Result<Progress, StepError> {
+        look.change(&self.host, |cluster, at| {
+            records::resumed(cluster, |name| name == at.member)
+        })
+        .await?;
+        Ok(Progress::Done)
+    }
+
+    async fn announce(&self, look: &Look, message: &str) -> Result<(), StepError> {
+        let base = &self.host.base;
+        let (id, event) = instance_event(
+            UnixMillis::now(),
+            &base.config.owner,
+            look.name(),
+            message,
+            EventCategory::Notification,
+        );
+        base.catalog.commit(Txn::new().put(&id, &event)).await?;
+        Ok(())
+    }
+}

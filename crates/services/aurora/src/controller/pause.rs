@@ -1,0 +1,83 @@
+//! Pauses of serverless members.
+
+use quorate_control::{Plan, Stored};
+use quorate_rds::clusters::backup::is_archived_asleep;
+use quorate_rds::clusters::model::{Cluster, ClusterMember};
+use quorate_rds::model::EventCategory;
+
+use crate::controller::World;
+use crate::controller::cluster::{Told, change};
+use crate::controller::restore::is_read;
+use crate::decide::pause::{PauseFacts, decide_pauses};
+
+/// Far longer than an archiver needs for the last records.
+const ARCHIVED_WITHIN_MS: u64 = 600_000;
+
+/// Whether the writer died as it paused, and left records that only the next writer can declare complete.
+fn has_loose_end(world: &World, cluster: &Cluster) -> bool {
+    let is_late = cluster
+        .asleep_since()
+        .is_some_and(|since| world.now.millis_since(since) > ARCHIVED_WITHIN_MS);
+    is_late
+        && world.backup_of(&cluster.resource_id).is_some_and(|log| {
+            log.record.open_chain().is_some() && !is_archived_asleep(cluster, &log.record)
+        })
+}
+
+pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+    let (cluster, id) = (&stored.record, &stored.record.resource_id);
+    cluster.settings.scaling?;
+    let report =
+        |member: &ClusterMember| world.member_report(member.node.as_ref()?, &member.resource_id);
+    let is_tried = world
+        .backup_of(id)
+        .is_some_and(|backup| backup.record.trials.running.is_some());
+    let record = decide_pauses(&PauseFacts {
+        cluster,
+        alive: &world.roster.alive(),
+        leaving: world.roster.leaving(),
+        is_idle: &|member| report(member).is_some_and(|report| report.is_idle),
+        needs_writer: cluster.replicates.is_some()
+            || has_loose_end(world, cluster)
+            || world
+                .clusters
+                .iter()
+                .any(|other| other.record.followed() == Some(id))
+            || world
+                .followers
+                .iter()
+                .any(|follower| follower.record.source == *id)
+            || world.volumes.get(id).is_some_and(|volume| {
+                volume
+                    .record
+                    .groups
+                    .iter()
+                    .any(|group| group.sets.len() > 1)
+            }),
+        is_read: cluster.is_serving() && (is_tried || is_read(world, cluster)),
+        now: world.now,
+    })?;
+    let resumed = record.members.iter().filter(|(name, member)| {
+        cluster.members[*name].pause.is_some() && member.pause.is_none() && record.runs(member)
+    });
+    let told = Vec::from_iter(resumed.map(|(name, _)| {
+        Told::member(
+            name,
+            "Successfully resumed the DB instance.",
+            EventCategory::Notification,
+        )
+    }));
+    let pauses = Vec::from_iter(
+        record
+            .members
+            .iter()
+            .map(|(name, member)| (name, member.pause)),
+    );
+    Some(change(
+        world,
+        stored,
+        &record,
+        &told,
+        &format!("pauses: {pauses:?}"),
+    ))
+}

@@ -1,0 +1,79 @@
+//! The capacity that a serverless member gets. It grows at once, and shrinks after a calm spell.
+
+use std::collections::VecDeque;
+
+use quorate_rds::clusters::model::{Capacity, Scaling};
+
+/// The share of its capacity that an engine should use.
+const AIM: f64 = 0.7;
+/// From this share of its processors on, the limit hides how much more it wants.
+const SATURATED: f64 = 0.85;
+/// It keeps the most that it needed in so many seconds.
+const CALM_S: usize = 15;
+/// An engine starts with a whole processor, because a client waits for it.
+const AT_START: Capacity = Capacity(4);
+
+/// The needs of the last seconds.
+pub struct Demand(VecDeque<Capacity>);
+
+impl Default for Demand {
+    fn default() -> Demand {
+        Demand([AT_START].into())
+    }
+}
+
+impl Demand {
+    /// Takes in one second's use of the capacity that was granted.
+    pub fn note(&mut self, granted: Capacity, cpus: f64, memory_bytes: f64) {
+        let steps =
+            (cpus / Capacity::STEP.cpus()).max(memory_bytes / Capacity::STEP.memory_bytes() as f64);
+        let doubled = if cpus >= granted.cpus() * SATURATED {
+            granted.0 * 2
+        } else {
+            0
+        };
+        self.0
+            .push_front(Capacity(((steps / AIM).ceil() as u16).max(doubled)));
+        self.0.truncate(CALM_S);
+    }
+
+    /// The capacity that it should have, if its host is large enough.
+    #[must_use]
+    pub fn wanted(&self, scaling: Scaling) -> Capacity {
+        self.0
+            .iter()
+            .copied()
+            .fold(scaling.min.max(Capacity::STEP), Capacity::max)
+            .min(scaling.max)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limited_engine_reaches_its_need_in_seconds_and_comes_back() {
+        let (scaling, mut demand) = (
+            Scaling {
+                min: Capacity(0),
+                max: Capacity(128),
+                pause_after_s: 300,
+            },
+            Demand::default(),
+        );
+        let mut after = |seconds: usize, cpus: f64, memory_bytes: f64| {
+            for _ in 0..seconds {
+                let granted = demand.wanted(scaling);
+                demand.note(granted, cpus.min(granted.cpus()), memory_bytes);
+            }
+            demand.wanted(scaling).acus()
+        };
+        assert_eq!(after(CALM_S, 0.0, 0.0), 0.5);
+        assert_eq!(after(5, 5.0, 0.0), 16.0);
+        assert_eq!(after(60, 5.0, 0.0), 14.5);
+        assert_eq!(after(5, 999.0, 0.0), 64.0);
+        assert_eq!(after(CALM_S - 1, 0.0, 4e9), 64.0);
+        assert_eq!(after(1, 0.0, 4e9), 3.0);
+    }
+}

@@ -1,0 +1,112 @@
+//! When serverless members pause and resume, other than for a connection.
+//!
+//! Invariant: the writer pauses only with all readers, and resumes when any member is awake.
+
+use std::collections::BTreeSet;
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, Pause, Scaling};
+use quorate_rds::clusters::records;
+use quorate_rds::model::{Desired, MemberState, Status};
+
+/// A report of idleness may be from before the connection that a member was resumed for.
+const AWAKE_MS_MIN: u64 = 2_000;
+
+/// One look at a cluster.
+pub struct PauseFacts<'a> {
+    /// The cluster.
+    pub cluster: &'a Cluster,
+    /// The nodes that renew their sessions.
+    pub alive: &'a BTreeSet<NodeId>,
+    /// The nodes that are to leave the region.
+    pub leaving: &'a BTreeSet<NodeId>,
+    /// Whether a member's agent reports it as idle.
+    pub is_idle: &'a dyn Fn(&ClusterMember) -> bool,
+    /// Whether replication, the archiver, or the replacement of a segment, needs a writer.
+    pub needs_writer: bool,
+    /// Whether a backup or a clone goes by the running writer. That delays a pause, and ends none.
+    pub is_read: bool,
+    /// The time.
+    pub now: UnixMillis,
+}
+
+/// The cluster with the pauses that are due, if they differ.
+#[must_use]
+pub fn decide_pauses(facts: &PauseFacts<'_>) -> Option<Cluster> {
+    let cluster = facts.cluster;
+    let is_awake = |name: &String| !cluster.members[name].is_paused();
+    let resumes = |name: &String| {
+        is_needed(facts, name)
+            || (cluster.goes_with_writer(name) && cluster.members.keys().any(is_awake))
+    };
+    records::resumed(cluster, resumes)
+        .or_else(|| end_resuming(facts))
+        .or_else(|| begin_pauses(facts))
+}
+
+fn is_needed(facts: &PauseFacts<'_>, name: &str) -> bool {
+    let (cluster, member) = (facts.cluster, &facts.cluster.members[name]);
+    !cluster.scaling_of(member).is_some_and(Scaling::pauses)
+        || !matches!(
+            cluster.status,
+            ClusterStatus::Available | ClusterStatus::BackingUp
+        )
+        || member.status != Status::Available
+        || member.order.is_some()
+        || member
+            .node
+            .as_ref()
+            .is_some_and(|node| facts.leaving.contains(node))
+        || (cluster.is_writer(name)
+            && (facts.needs_writer
+                || cluster.failover.is_some()
+                || cluster.pending.upgrade.is_some()))
+}
+
+/// Connections stop waiting for a member that runs, or that cannot come.
+fn end_resuming(facts: &PauseFacts<'_>) -> Option<Cluster> {
+    let cluster = facts.cluster;
+    let (name, _) = cluster.members.iter().find(|(_, member)| {
+        let can_come = cluster.desired == Desired::Running
+            && member.state != MemberState::Failed
+            && member
+                .node
+                .as_ref()
+                .is_some_and(|node| facts.alive.contains(node));
+        member.pause == Some(Pause::Resuming) && (cluster.runs(member) || !can_come)
+    })?;
+    let mut record = cluster.clone();
+    let member = record.members.get_mut(name)?;
+    (member.pause, member.since) = (None, facts.now);
+    Some(record)
+}
+
+fn begin_pauses(facts: &PauseFacts<'_>) -> Option<Cluster> {
+    let cluster = facts.cluster;
+    let may_pause = |name: &String| {
+        let member = &cluster.members[name];
+        cluster.runs(member)
+            && member.pause.is_none()
+            && facts.now.millis_since(member.since) >= AWAKE_MS_MIN
+            && !is_needed(facts, name)
+            && (facts.is_idle)(member)
+    };
+    let all_may = !facts.is_read
+        && cluster
+            .members
+            .iter()
+            .all(|(name, member)| member.is_paused() || may_pause(name));
+    let mut changed = None;
+    for name in cluster
+        .members
+        .keys()
+        .filter(|name| may_pause(name) && (all_may || !cluster.goes_with_writer(name)))
+    {
+        changed
+            .get_or_insert_with(|| cluster.clone())
+            .members
+            .get_mut(name)?
+            .pause = Some(Pause::Paused);
+    }
+    changed
+}

@@ -1,0 +1,239 @@
+//! The operations that change targets, policies, schedules and tags.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::Txn;
+
+use crate::api::request::Request;
+use crate::dimension::Kind;
+use crate::model::{Bounds, Policy, Rule, Schedule, Step, Steps, Suspension, Target, Tracking};
+use crate::refusal::{Refusal, require};
+use crate::resources::describe;
+use crate::signals::minutes;
+
+const TARGETS_MAX: usize = 2_000;
+/// AWS's quotas.
+const POLICIES_MAX: usize = 50;
+const STEPS_MAX: usize = 20;
+
+fn check_bounds(kind: Kind, min: Option<u32>, max: Option<u32>) -> Result<(), Refusal> {
+    let allowed = kind.bounds();
+    require(
+        min.zip(max).is_none_or(|(min, max)| min <= max),
+        "Maximum capacity cannot be less than minimum capacity",
+    )?;
+    require(
+        min.iter().chain(&max).all(|bound| allowed.contains(bound)),
+        &format!(
+            "Capacity must be from {} to {}.",
+            allowed.start(),
+            allowed.end()
+        ),
+    )
+}
+
+fn check_steps(policy: &Steps) -> Result<(), Refusal> {
+    let mut intervals = Vec::from_iter(policy.step_adjustments.iter().map(Step::interval));
+    intervals.sort_by(|a, b| a.0.total_cmp(&b.0));
+    require(
+        (1..=STEPS_MAX).contains(&intervals.len()),
+        "A policy has 1 to 20 step adjustments.",
+    )?;
+    require(
+        intervals
+            .iter()
+            .all(|(lower, upper)| lower < upper && (lower.is_finite() || upper.is_finite())),
+        "A step adjustment needs a bound, and its lower bound must be less than its upper bound.",
+    )?;
+    require(
+        intervals.windows(2).all(|pair| pair[0].1 == pair[1].0),
+        "Step adjustment intervals cannot overlap or have a gap.",
+    )
+}
+
+impl Request<'_> {
+    pub(super) async fn register(&self) -> Result<Value, Refusal> {
+        let (of, min, max) = (
+            self.scalable()?,
+            self.optional("MinCapacity")?,
+            self.optional("MaxCapacity")?,
+        );
+        let all = self.region.catalog.list::<Target>().await?;
+        let stored = all.iter().find(|stored| stored.id == of.id());
+        let mut target = match (stored, min, max) {
+            (Some(stored), ..) => stored.record.clone(),
+            _ if all.len() >= TARGETS_MAX => {
+                return Err(Refusal::Quota(format!(
+                    "A region has at most {TARGETS_MAX} scalable targets."
+                )));
+            }
+            (None, Some(min), Some(max)) => Target::new(of, min, max),
+            _ => {
+                return Err(Refusal::Invalid(
+                    "Minimum and maximum capacity must be specified for a new scalable target"
+                        .into(),
+                ));
+            }
+        };
+        (target.min, target.max, target.has_new_bounds) =
+            (min.unwrap_or(target.min), max.unwrap_or(target.max), true);
+        check_bounds(target.of.kind, Some(target.min), Some(target.max))?;
+        describe(&self.region.client(), &target.of).await?;
+        for (what, is_suspended) in self
+            .optional::<BTreeMap<Suspension, bool>>("SuspendedState")?
+            .unwrap_or_default()
+        {
+            target.suspended.remove(&what);
+            target.suspended.extend(is_suspended.then_some(what));
+        }
+        target
+            .tags
+            .append(&mut self.optional("Tags")?.unwrap_or_default());
+        self.write(stored, &target).await?;
+        Ok(json!({ "ScalableTargetARN": self.region.target_arn(&target) }))
+    }
+
+    pub(super) async fn deregister(&self) -> Result<Value, Refusal> {
+        self.region
+            .catalog
+            .commit(Txn::new().remove(&self.target().await?))
+            .await?;
+        Ok(json!({}))
+    }
+
+    pub(super) async fn put_policy(&self) -> Result<Value, Refusal> {
+        let (name, stored) = (self.name("PolicyName")?, self.target().await?);
+        let (mut target, rule) = (stored.record.clone(), self.rule(&stored.record).await?);
+        let created_at = target
+            .policies
+            .remove(&name)
+            .map_or_else(UnixMillis::now, |old| old.created_at);
+        // A table's dimension tracks one target, and a new name replaces the old.
+        if target.of.kind.is_throughput() && matches!(rule, Rule::Tracking(_)) {
+            target
+                .policies
+                .retain(|_, other| matches!(other.rule, Rule::Steps(_)));
+        }
+        if target.policies.len() >= POLICIES_MAX {
+            return Err(Refusal::Quota(format!(
+                "A target has at most {POLICIES_MAX} policies."
+            )));
+        }
+        target
+            .policies
+            .insert(name.clone(), Policy { created_at, rule });
+        self.write(Some(&stored), &target).await?;
+        Ok(json!({ "PolicyARN": self.region.policy_arn(&target, &name), "Alarms": [] }))
+    }
+
+    async fn rule(&self, target: &Target) -> Result<Rule, Refusal> {
+        const TRACKING: &str = "TargetTrackingScalingPolicyConfiguration";
+        let implied = if self.body[TRACKING].is_null() {
+            "StepScaling"
+        } else {
+            "TargetTrackingScaling"
+        };
+        match self.body["PolicyType"].as_str().unwrap_or(implied) {
+            "StepScaling" => {
+                let policy = self.required("StepScalingPolicyConfiguration")?;
+                check_steps(&policy).map(|()| Rule::Steps(policy))
+            }
+            "TargetTrackingScaling" => {
+                let policy: Tracking = self.required(TRACKING)?;
+                let value = policy.target_value;
+                require(value > 0.0, "TargetValue must be greater than 0.")?;
+                require(
+                    !target.of.kind.is_throughput() || (10.0..=90.0).contains(&value),
+                    &format!(
+                        "For target tracking scaling, target value must be between '10.0' and '90.0' for DynamoDB, but was '{value:?}'."
+                    ),
+                )?;
+                // CloudWatch says now, and not in a log later, if it cannot read the metric.
+                minutes(self.region, target, &policy, 1).await?;
+                Ok(Rule::Tracking(policy))
+            }
+            _ => Err(Refusal::Invalid(
+                "PolicyType must be TargetTrackingScaling or StepScaling.".into(),
+            )),
+        }
+    }
+
+    pub(super) async fn delete_policy(&self) -> Result<Value, Refusal> {
+        let (name, stored) = (self.name("PolicyName")?, self.target().await?);
+        let mut target = stored.record.clone();
+        target.policies.remove(&name).ok_or_else(|| {
+            Refusal::NoObject(format!("No scaling policy found with the name {name}"))
+        })?;
+        self.write(Some(&stored), &target).await
+    }
+
+    /// As at AWS, an update keeps what it does not name, but for the start and the end.
+    pub(super) async fn put_schedule(&self) -> Result<Value, Refusal> {
+        let (name, stored, now) = (
+            self.name("ScheduledActionName")?,
+            self.target().await?,
+            UnixMillis::now(),
+        );
+        let mut target = stored.record.clone();
+        let old = target.schedules.remove(&name).unwrap_or(Schedule {
+            created_at: now,
+            ..Schedule::default()
+        });
+        let time = |name| {
+            Ok::<_, Refusal>(
+                self.optional::<f64>(name)?
+                    .map(|seconds| u64::from(seconds as u32)),
+            )
+        };
+        let mut schedule = Schedule {
+            expression: self.optional("Schedule")?.unwrap_or(old.expression),
+            zone: self.optional("Timezone")?.or(old.zone),
+            bounds: self.optional("ScalableTargetAction")?.unwrap_or(old.bounds),
+            start_s: time("StartTime")?,
+            end_s: time("EndTime")?,
+            ..old
+        };
+        require(
+            schedule.bounds != Bounds::default(),
+            "At least one of minimum capacity and maximum capacity should be provided.",
+        )?;
+        require(
+            schedule.end_s.is_none() || schedule.start_s < schedule.end_s,
+            "The start time must be before the end time.",
+        )?;
+        check_bounds(
+            target.of.kind,
+            schedule.bounds.min_capacity,
+            schedule.bounds.max_capacity,
+        )?;
+        schedule.plan_after(now.seconds() - 1)?;
+        target.schedules.insert(name, schedule);
+        self.write(Some(&stored), &target).await
+    }
+
+    pub(super) async fn delete_schedule(&self) -> Result<Value, Refusal> {
+        let (name, stored) = (self.name("ScheduledActionName")?, self.target().await?);
+        let mut target = stored.record.clone();
+        target.schedules.remove(&name).ok_or_else(|| {
+            Refusal::NoObject(format!("No scheduled action found with the name {name}"))
+        })?;
+        self.write(Some(&stored), &target).await
+    }
+
+    /// Adds `Tags` and removes `TagKeys`.
+    pub(super) async fn change_tags(&self) -> Result<Value, Refusal> {
+        let (stored, keys): (_, Vec<String>) = (
+            self.tagged().await?,
+            self.optional("TagKeys")?.unwrap_or_default(),
+        );
+        let mut target = stored.record.clone();
+        target
+            .tags
+            .append(&mut self.optional("Tags")?.unwrap_or_default());
+        target.tags.retain(|key, _| !keys.contains(key));
+        self.write(Some(&stored), &target).await
+    }
+}

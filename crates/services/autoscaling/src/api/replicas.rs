@@ -1,0 +1,229 @@
+//! DynamoDB's `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`: a second way to the targets of a global table.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{HeaderMap, Response};
+use serde_json::{Value, json};
+
+use quorate_control::{Txn, retry};
+use quorate_wire::access::{Depth, Needs, Operation};
+use quorate_wire::client::{at, text, texts};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::{Answer, Call, Service};
+
+use crate::api::request::Request;
+use crate::api::service::{AutoScalingService, operation, read, respond};
+use crate::dimension::Scalable;
+use crate::model::{Rule, Target};
+use crate::refusal::{Refusal, require};
+use crate::region::ScalingRegion;
+
+const TRACKING: &str = "TargetTrackingScalingPolicyConfiguration";
+
+/// DynamoDB with those two operations.
+pub struct WithReplicaScaling {
+    dynamodb: Arc<dyn Service>,
+    regions: Arc<[ScalingRegion]>,
+}
+
+impl WithReplicaScaling {
+    /// All other operations go to `dynamodb`.
+    #[must_use]
+    pub fn new(dynamodb: Arc<dyn Service>, scaling: &AutoScalingService) -> WithReplicaScaling {
+        WithReplicaScaling {
+            dynamodb,
+            regions: scaling.regions.clone(),
+        }
+    }
+
+    async fn answer(&self, call: &Call, updates: bool) -> Result<Value, Refusal> {
+        let request = read(&self.regions, call)?;
+        let table = request
+            .region
+            .client()
+            .dynamodb(
+                "DescribeTable",
+                json!({ "TableName": request.body["TableName"] }),
+            )
+            .await?["Table"]
+            .take();
+        let name = text(&table, "TableName");
+        let mut replicas = vec![(request.region, &table["TableStatus"])];
+        for replica in at(&table, "Replicas") {
+            replicas.push((
+                ScalingRegion::among(&self.regions, &text(replica, "RegionName"))?,
+                &replica["ReplicaStatus"],
+            ));
+        }
+        if replicas.len() == 1 {
+            return Err(Refusal::NoResource(format!(
+                "Global table with name: '{name}' does not exist."
+            )));
+        }
+        let is_replica = |asked: &String| {
+            replicas
+                .iter()
+                .any(|(region, _)| region.name.as_str() == asked)
+        };
+        require(
+            texts(&request.body, "ReplicaUpdates.RegionName")
+                .iter()
+                .all(is_replica),
+            "ReplicaUpdates names a region without a replica.",
+        )?;
+        let mut described = Vec::new();
+        for (region, status) in replicas {
+            if updates {
+                update_replica(region, &name, &request.body).await?;
+            }
+            let mut indexes = Vec::new();
+            for index in at(&table, "GlobalSecondaryIndexes") {
+                let own = index["IndexName"].as_str();
+                indexes.push(json!({
+                    "IndexName": own, "IndexStatus": index["IndexStatus"],
+                    "ProvisionedReadCapacityAutoScalingSettings": settings(region, &name, own, "Read").await?,
+                    "ProvisionedWriteCapacityAutoScalingSettings": settings(region, &name, own, "Write").await?,
+                }));
+            }
+            described.push(json!({
+                "RegionName": region.name, "ReplicaStatus": status, "GlobalSecondaryIndexes": indexes,
+                "ReplicaProvisionedReadCapacityAutoScalingSettings": settings(region, &name, None, "Read").await?,
+                "ReplicaProvisionedWriteCapacityAutoScalingSettings": settings(region, &name, None, "Write").await?,
+            }));
+        }
+        Ok(
+            json!({ "TableAutoScalingDescription": { "TableName": name, "TableStatus": table["TableStatus"], "Replicas": described } }),
+        )
+    }
+}
+
+async fn settings(
+    region: &ScalingRegion,
+    table: &str,
+    index: Option<&str>,
+    side: &str,
+) -> Result<Value, Refusal> {
+    let Some(stored) = region
+        .catalog
+        .read::<Target>(&Scalable::of_table(table, index, side)?.id())
+        .await?
+    else {
+        return Ok(json!({ "AutoScalingDisabled": true, "ScalingPolicies": [] }));
+    };
+    let target = stored.record;
+    let policies = target
+        .policies
+        .iter()
+        .filter_map(|(name, policy)| match &policy.rule {
+            Rule::Tracking(policy) => Some(json!({ "PolicyName": name, TRACKING: policy })),
+            Rule::Steps(_) => None,
+        });
+    Ok(json!({
+        "MinimumUnits": target.min, "MaximumUnits": target.max,
+        "AutoScalingRoleArn": region.role_arn(&target), "ScalingPolicies": Vec::from_iter(policies),
+    }))
+}
+
+/// Settings for writes go to every replica, and those for reads to the one that they name.
+async fn update_replica(region: &ScalingRegion, table: &str, body: &Value) -> Result<(), Refusal> {
+    let mut asked = vec![(
+        None,
+        "Write",
+        &body["ProvisionedWriteCapacityAutoScalingUpdate"],
+    )];
+    for index in at(body, "GlobalSecondaryIndexUpdates") {
+        asked.push((
+            Some(text(index, "IndexName")),
+            "Write",
+            &index["ProvisionedWriteCapacityAutoScalingUpdate"],
+        ));
+    }
+    for replica in at(body, "ReplicaUpdates")
+        .into_iter()
+        .filter(|replica| replica["RegionName"] == region.name.as_str())
+    {
+        asked.push((
+            None,
+            "Read",
+            &replica["ReplicaProvisionedReadCapacityAutoScalingUpdate"],
+        ));
+        for index in at(replica, "ReplicaGlobalSecondaryIndexUpdates") {
+            asked.push((
+                Some(text(index, "IndexName")),
+                "Read",
+                &index["ProvisionedReadCapacityAutoScalingUpdate"],
+            ));
+        }
+    }
+    asked.retain(|(.., wanted)| !wanted.is_null());
+    for (index, side, wanted) in asked {
+        update(
+            region,
+            &Scalable::of_table(table, index.as_deref(), side)?,
+            wanted,
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+async fn update(region: &ScalingRegion, of: &Scalable, wanted: &Value) -> Result<(), Refusal> {
+    if wanted["AutoScalingDisabled"] == true {
+        region
+            .catalog
+            .commit(Txn::new().discard::<Target>(&of.id()))
+            .await?;
+        return Ok(());
+    }
+    let (policy, metric) = (&wanted["ScalingPolicyUpdate"], of.kind.predefined()[0].0);
+    let mut tracking = policy[TRACKING].as_object().cloned().unwrap_or_default();
+    tracking.insert(
+        "PredefinedMetricSpecification".into(),
+        json!({ "PredefinedMetricType": metric }),
+    );
+    let name = policy["PolicyName"]
+        .as_str()
+        .map_or_else(|| format!("{metric}:{:.200}", of.resource), str::to_owned);
+    let body = json!({
+        "ServiceNamespace": of.namespace(), "ResourceId": of.resource, "ScalableDimension": of.dimension,
+        "MinCapacity": wanted["MinimumUnits"], "MaxCapacity": wanted["MaximumUnits"], "PolicyName": name, TRACKING: tracking,
+    });
+    let request = Request { region, body };
+    retry(|| request.register()).await?;
+    if !policy.is_null() {
+        retry(|| request.put_policy()).await?;
+    }
+    Ok(())
+}
+
+impl Service for WithReplicaScaling {
+    fn signing_name(&self) -> &'static str {
+        self.dynamodb.signing_name()
+    }
+
+    fn recognises(&self, headers: &HeaderMap) -> bool {
+        self.dynamodb.recognises(headers)
+    }
+
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        self.dynamodb.operation(call)
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+        self.dynamodb.needs(call, depth)
+    }
+
+    fn call(&self, call: Call) -> Answer<'_> {
+        let updates = match operation(&call) {
+            "DescribeTableReplicaAutoScaling" => false,
+            "UpdateTableReplicaAutoScaling" => true,
+            _ => return self.dynamodb.call(call),
+        };
+        Box::pin(async move { respond(&call, self.answer(&call, updates).await) })
+    }
+
+    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+        self.dynamodb.refuse(request_id, error)
+    }
+}

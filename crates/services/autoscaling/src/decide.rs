@@ -1,0 +1,307 @@
+//! The capacity that a target should have. Pure.
+
+use quorate_base::UnixMillis;
+
+use crate::dimension::Kind;
+use crate::model::{Activity, Adjustment, Rule, Status, Steps, Suspension, Target, Tracking};
+use crate::refusal::Refusal;
+
+/// Minutes in a row below the target before capacity is taken away.
+pub(crate) const LOW_MINUTES: u64 = 15;
+/// The pause after a failure, in AWS's seconds.
+const AFTER_FAILURE_S: u32 = 300;
+/// After so long, another gateway takes on an activity that no service has accepted.
+const TAKE_OVER_MS: u64 = 10_000;
+const UNFULFILLED_MS: u64 = 3_600_000;
+
+/// A resource as its service describes it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Capacity {
+    pub(crate) present: u32,
+    /// The part that auto scaling must not remove.
+    pub(crate) floor: u32,
+    /// Whether the service takes a change.
+    pub(crate) takes_changes: bool,
+    /// Whether all of the present capacity is in service.
+    pub(crate) is_ready: bool,
+}
+
+/// The capacity that a tracking policy wants. `minutes` are its metric's values, newest first.
+pub(crate) fn track(policy: &Tracking, kind: Kind, present: u32, minutes: &[Option<f64>]) -> u32 {
+    // A table's throughput can be lowered only four times a day, so it waits for a clear drop.
+    let (high_minutes, low_share) = if kind.is_throughput() {
+        (2, 0.7)
+    } else {
+        (3, 0.9)
+    };
+    let last = |count: usize| {
+        minutes
+            .get(..count)?
+            .iter()
+            .copied()
+            .collect::<Option<Vec<f64>>>()
+    };
+    let fitting =
+        |value: f64| (f64::from(present.max(1)) * value / policy.target_value).ceil() as u32;
+    if let Some(high) =
+        last(high_minutes).filter(|values| values.iter().all(|value| *value > policy.target_value))
+    {
+        return fitting(high[0]);
+    }
+    let peak = last(LOW_MINUTES as usize).and_then(|values| values.into_iter().reduce(f64::max));
+    let low = peak.filter(|peak| {
+        *peak < policy.target_value * low_share && policy.disable_scale_in != Some(true)
+    });
+    low.map_or(present, |peak| fitting(peak).min(present))
+}
+
+/// The capacity that a step policy wants, when its alarm's metric lies `breach` above the threshold.
+pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
+    let inside = policy
+        .step_adjustments
+        .iter()
+        .filter(|step| (step.interval().0..=step.interval().1).contains(&breach));
+    // A bound belongs to the step that is further from the threshold.
+    let found = inside.max_by(|a, b| {
+        (a.interval().0 * breach.signum()).total_cmp(&(b.interval().0 * breach.signum()))
+    })?;
+    let (present, amount) = (i64::from(present), i64::from(found.scaling_adjustment));
+    let wanted = match policy.adjustment_type {
+        Adjustment::Exact => amount,
+        Adjustment::Change => present + amount,
+        Adjustment::Percent => {
+            present
+                + amount.signum()
+                    * (present * amount.abs() / 100)
+                        .max(policy.min_adjustment_magnitude.unwrap_or(0).max(1).into())
+        }
+    };
+    Some(wanted.clamp(0, u32::MAX.into()) as u32)
+}
+
+/// The change to begin, with its cause. `wishes` are the policies' capacities by their names: it grows if any wants, and shrinks if all do.
+pub(crate) fn decide_change(
+    target: &Target,
+    capacity: Capacity,
+    wishes: &[(&str, u32)],
+    now: UnixMillis,
+    minute_s: u64,
+) -> Option<(u32, String)> {
+    let (present, last) = (capacity.present, target.activities.front());
+    let bounded = |wanted: u32| wanted.clamp(target.min, target.max).max(capacity.floor);
+    if target.has_new_bounds && bounded(present) != present {
+        let (which, bound) = if present < target.min {
+            ("minimum", target.min)
+        } else {
+            ("maximum", target.max)
+        };
+        return Some((
+            bounded(present),
+            format!("{which} capacity was set to {bound}"),
+        ));
+    }
+    let is_within = |activity: &Activity, seconds: u32| {
+        now.millis_since(activity.changed_at) < u64::from(seconds) * minute_s * 1_000 / 60
+    };
+    let has_say = |(name, wanted): &&(&str, u32)| {
+        *wanted > present
+            || !matches!(&target.policies[*name].rule, Rule::Tracking(policy) if policy.disable_scale_in == Some(true))
+    };
+    let &(name, wanted) = wishes
+        .iter()
+        .filter(has_say)
+        .max_by_key(|(_, wanted)| *wanted)?;
+    let (to, grows) = (bounded(wanted), wanted > present);
+    let cooldown_s = match &target.policies[name].rule {
+        Rule::Tracking(policy) if grows => policy.scale_out_cooldown,
+        Rule::Tracking(policy) => policy.scale_in_cooldown,
+        Rule::Steps(policy) => policy.cooldown,
+    };
+    let waits = last.is_some_and(|last| {
+        let pause_s = if last.status == Status::Failed {
+            AFTER_FAILURE_S
+        } else {
+            cooldown_s.unwrap_or(target.of.kind.default_cooldown_s())
+        };
+        // Growth never waits because capacity was taken away.
+        is_within(last, pause_s) && (!grows || last.to > last.from)
+    });
+    let is_suspended = target.suspended.contains(if grows {
+        &Suspension::Out
+    } else {
+        &Suspension::In
+    });
+    let moves = to != present && to.cmp(&present) == wanted.cmp(&present);
+    (moves && !waits && !is_suspended).then(|| (to, format!("policy {name} was triggered")))
+}
+
+/// The next status of an open activity. `Pending` means that this gateway should take it on.
+pub(crate) fn decide_status(
+    activity: &Activity,
+    capacity: Capacity,
+    now: UnixMillis,
+) -> Option<Status> {
+    let (is_there, is_settled) = (
+        capacity.present == activity.to,
+        capacity.takes_changes && capacity.is_ready,
+    );
+    let is_stale = now.millis_since(activity.changed_at) >= TAKE_OVER_MS;
+    match activity.status {
+        _ if is_there && is_settled => Some(Status::Successful),
+        _ if now.millis_since(activity.started_at) > UNFULFILLED_MS => Some(Status::Unfulfilled),
+        Status::Pending if !is_there && is_stale && capacity.takes_changes => Some(Status::Pending),
+        Status::InProgress if is_stale && is_settled => Some(Status::Overridden),
+        _ => None,
+    }
+}
+
+/// Gives a target the bounds of its schedules that are due, in the order of their times. Missed times are made up, a hundred at a go.
+pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Refusal> {
+    for _ in 0..100 {
+        let planned = target
+            .schedules
+            .values_mut()
+            .filter_map(|schedule| Some((schedule.next_s?, schedule)));
+        let Some((due_s, schedule)) = planned
+            .filter(|(at_s, _)| *at_s <= now_s)
+            .min_by_key(|(at_s, _)| *at_s)
+        else {
+            break;
+        };
+        schedule.plan_after(due_s)?;
+        if !target.suspended.contains(&Suspension::Scheduled) {
+            let (min, max) = (schedule.bounds.min_capacity, schedule.bounds.max_capacity);
+            // A bound that crosses the other one takes it along.
+            target.max = max.unwrap_or(target.max.max(min.unwrap_or(0)));
+            target.min = min.unwrap_or(target.min.min(target.max));
+            target.has_new_bounds = true;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::dimension::Scalable;
+    use crate::model::Policy;
+
+    const FOUR: Capacity = Capacity {
+        present: 4,
+        floor: 2,
+        takes_changes: true,
+        is_ready: true,
+    };
+
+    fn half() -> Tracking {
+        Tracking {
+            target_value: 50.0,
+            ..Tracking::default()
+        }
+    }
+
+    fn readers() -> Target {
+        let of = Scalable::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
+        let policy = |name: &str| {
+            (
+                name.to_owned(),
+                Policy {
+                    created_at: UnixMillis(0),
+                    rule: Rule::Tracking(half()),
+                },
+            )
+        };
+        Target {
+            policies: ["a", "b"].map(policy).into(),
+            ..Target::new(of, 1, 8)
+        }
+    }
+
+    #[test]
+    fn a_table_grows_after_two_minutes_and_shrinks_after_fifteen() {
+        let wanted = |minutes: &[Option<f64>]| track(&half(), Kind::Reads, 10, minutes);
+        assert_eq!(wanted(&[Some(90.0), Some(60.0)]), 18);
+        assert_eq!(wanted(&[Some(90.0), Some(40.0)]), 10);
+        assert_eq!(wanted(&[Some(90.0), None]), 10);
+        assert_eq!(wanted(&[Some(10.0); 14]), 10);
+        assert_eq!(wanted(&[Some(10.0); 15]), 2);
+        assert_eq!(wanted(&[Some(40.0); 15]), 10);
+    }
+
+    #[test]
+    fn steps_follow_the_breach() {
+        let policy = json!({"AdjustmentType": "PercentChangeInCapacity", "StepAdjustments": [
+            {"MetricIntervalUpperBound": -10, "ScalingAdjustment": -35},
+            {"MetricIntervalLowerBound": -10, "MetricIntervalUpperBound": 10, "ScalingAdjustment": 0},
+            {"MetricIntervalLowerBound": 10, "ScalingAdjustment": 1},
+        ]});
+        let policy: Steps = serde_json::from_value(policy).unwrap();
+        assert_eq!(
+            [-10.0, -9.0, 9.0, 10.0].map(|breach| step(&policy, 10, breach).unwrap()),
+            [7, 10, 10, 11]
+        );
+    }
+
+    #[test]
+    fn any_policy_grows_all_shrink_and_cooldowns_hold() {
+        let mut target = readers();
+        let to = |target: &Target, a, b, now_s: u64| {
+            decide_change(
+                target,
+                FOUR,
+                &[("a", a), ("b", b)],
+                UnixMillis(now_s * 1_000),
+                60,
+            )
+            .map(|change| change.0)
+        };
+        assert_eq!(
+            [
+                to(&target, 1, 99, 0),
+                to(&target, 1, 4, 0),
+                to(&target, 1, 0, 0)
+            ],
+            [Some(8), None, Some(2)]
+        );
+        target.begin(5, 4, String::new(), UnixMillis(0));
+        assert_eq!(
+            [
+                to(&target, 3, 3, 299),
+                to(&target, 3, 3, 300),
+                to(&target, 5, 3, 1)
+            ],
+            [None, Some(3), Some(5)]
+        );
+        target.suspended.insert(Suspension::Out);
+        assert_eq!(to(&target, 5, 3, 1), None);
+    }
+
+    #[test]
+    fn an_activity_of_a_dead_gateway_is_taken_on_only_if_it_had_no_effect() {
+        let mut target = readers();
+        target.begin(4, 5, String::new(), UnixMillis(0));
+        let next =
+            |capacity, now_ms| decide_status(&target.activities[0], capacity, UnixMillis(now_ms));
+        assert_eq!(
+            [next(FOUR, 1), next(FOUR, TAKE_OVER_MS)],
+            [None, Some(Status::Pending)]
+        );
+        assert_eq!(
+            next(
+                Capacity {
+                    present: 5,
+                    is_ready: false,
+                    ..FOUR
+                },
+                TAKE_OVER_MS
+            ),
+            None
+        );
+        assert_eq!(
+            next(Capacity { present: 5, ..FOUR }, 1),
+            Some(Status::Successful)
+        );
+    }
+}

@@ -1,0 +1,195 @@
+//! The things that scale, and AWS's facts about each.
+
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+use crate::refusal::Refusal;
+
+/// The namespaces whose resources are here.
+pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
+
+/// One dimension of one resource.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Scalable {
+    /// `ResourceId`, as in `table/orders/index/by-date`.
+    pub(crate) resource: String,
+    /// `ScalableDimension`.
+    pub(crate) dimension: String,
+    pub(crate) kind: Kind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Kind {
+    Reads,
+    Writes,
+    Readers,
+    Replicas,
+    Shards,
+}
+
+/// A predefined metric: its type, its name in CloudWatch, and its `Role`.
+type Predefined = (&'static str, &'static str, Option<&'static str>);
+
+impl Scalable {
+    pub(crate) fn new(
+        namespace: &str,
+        resource: &str,
+        dimension: &str,
+    ) -> Result<Scalable, Refusal> {
+        let parts: Vec<&str> = resource.split(['/', ':']).collect();
+        let kind = match (dimension, &parts[..]) {
+            ("dynamodb:table:ReadCapacityUnits", ["table", _])
+            | ("dynamodb:index:ReadCapacityUnits", ["table", _, "index", _]) => Some(Kind::Reads),
+            ("dynamodb:table:WriteCapacityUnits", ["table", _])
+            | ("dynamodb:index:WriteCapacityUnits", ["table", _, "index", _]) => Some(Kind::Writes),
+            ("rds:cluster:ReadReplicaCount", ["cluster", _]) => Some(Kind::Readers),
+            ("elasticache:replication-group:Replicas", ["replication-group", _]) => {
+                Some(Kind::Replicas)
+            }
+            ("elasticache:replication-group:NodeGroups", ["replication-group", _]) => {
+                Some(Kind::Shards)
+            }
+            _ => None,
+        };
+        let is_well_formed = !parts.contains(&"") && resource.contains(':') == (namespace == "rds");
+        let scalable = kind.map(|kind| Scalable {
+            resource: resource.to_owned(),
+            dimension: dimension.to_owned(),
+            kind,
+        });
+        scalable.filter(|it| is_well_formed && it.namespace() == namespace).ok_or_else(|| {
+            Refusal::Invalid(
+                "Unsupported service namespace, resource type or scalable dimension. Quorate scales tables, indexes, DB clusters and \
+                 replication groups. The setting `forward` names an endpoint for the rest."
+                    .into(),
+            )
+        })
+    }
+
+    /// The throughput of a table or index. `side` is `Read` or `Write`.
+    pub(crate) fn of_table(
+        table: &str,
+        index: Option<&str>,
+        side: &str,
+    ) -> Result<Scalable, Refusal> {
+        match index {
+            None => Scalable::new(
+                "dynamodb",
+                &format!("table/{table}"),
+                &format!("dynamodb:table:{side}CapacityUnits"),
+            ),
+            Some(index) => Scalable::new(
+                "dynamodb",
+                &format!("table/{table}/index/{index}"),
+                &format!("dynamodb:index:{side}CapacityUnits"),
+            ),
+        }
+    }
+
+    /// Its target's id in the catalog. Only the names of tables differ by case.
+    pub(crate) fn id(&self) -> String {
+        let resource = if self.kind.is_throughput() {
+            self.resource.clone()
+        } else {
+            self.resource.to_ascii_lowercase()
+        };
+        format!("{}/{resource}", self.dimension)
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        self.dimension.split(':').next().unwrap_or_default()
+    }
+
+    /// Of the table, cluster or group.
+    pub(crate) fn name(&self) -> &str {
+        self.resource.split(['/', ':']).nth(1).unwrap_or_default()
+    }
+
+    pub(crate) fn index(&self) -> Option<&str> {
+        self.resource.split('/').nth(3)
+    }
+}
+
+impl Kind {
+    pub(crate) fn is_throughput(self) -> bool {
+        matches!(self, Kind::Reads | Kind::Writes)
+    }
+
+    pub(crate) fn bounds(self) -> RangeInclusive<u32> {
+        match self {
+            Kind::Reads | Kind::Writes => 1..=i32::MAX as u32,
+            Kind::Readers => 0..=15,
+            Kind::Replicas => 0..=5,
+            Kind::Shards => 1..=500,
+        }
+    }
+
+    pub(crate) fn default_cooldown_s(self) -> u32 {
+        match self {
+            Kind::Reads | Kind::Writes => 0,
+            Kind::Readers => 300,
+            Kind::Replicas | Kind::Shards => 600,
+        }
+    }
+
+    /// As an activity describes it.
+    pub(crate) fn words(self) -> &'static str {
+        match self {
+            Kind::Reads => "read capacity units",
+            Kind::Writes => "write capacity units",
+            Kind::Readers => "read replica count",
+            Kind::Replicas => "replicas",
+            Kind::Shards => "node groups",
+        }
+    }
+
+    pub(crate) fn predefined(self) -> &'static [Predefined] {
+        match self {
+            Kind::Reads => &[(
+                "DynamoDBReadCapacityUtilization",
+                "ConsumedReadCapacityUnits",
+                None,
+            )],
+            Kind::Writes => &[(
+                "DynamoDBWriteCapacityUtilization",
+                "ConsumedWriteCapacityUnits",
+                None,
+            )],
+            Kind::Readers => &[
+                (
+                    "RDSReaderAverageCPUUtilization",
+                    "CPUUtilization",
+                    Some("READER"),
+                ),
+                (
+                    "RDSReaderAverageDatabaseConnections",
+                    "DatabaseConnections",
+                    Some("READER"),
+                ),
+            ],
+            Kind::Replicas => &[(
+                "ElastiCacheReplicaEngineCPUUtilization",
+                "EngineCPUUtilization",
+                Some("Replica"),
+            )],
+            Kind::Shards => &[
+                (
+                    "ElastiCachePrimaryEngineCPUUtilization",
+                    "EngineCPUUtilization",
+                    Some("Primary"),
+                ),
+                (
+                    "ElastiCacheDatabaseCapacityUsageCountedForEvictPercentage",
+                    "DatabaseCapacityUsageCountedForEvictPercentage",
+                    Some("Primary"),
+                ),
+                (
+                    "ElastiCacheDatabaseMemoryUsageCountedForEvictPercentage",
+                    "DatabaseMemoryUsageCountedForEvictPercentage",
+                    Some("Primary"),
+                ),
+            ],
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! Application Auto Scaling for tables, Aurora's readers, and caches (`docs/design/capacity.md`).
+//!
+//! Owns scalable targets with their policies, schedules and activities. Must not know other services' records: it calls their APIs.
+
+mod api;
+mod decide;
+mod dimension;
+mod model;
+mod refusal;
+mod region;
+mod resources;
+mod scaler;
+mod schedule;
+mod signals;
+
+pub use api::{AutoScalingService, WithReplicaScaling};
+pub use model::scales_writes;
+pub use region::ScalingRegion;

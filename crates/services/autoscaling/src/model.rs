@@ -1,0 +1,239 @@
+//! The record of a scalable target.
+//!
+//! Invariant: only the newest activity can be in progress, and it names a capacity, not a step. So carrying it out twice changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{Record, View, key_of};
+
+use crate::dimension::Scalable;
+use crate::refusal::Refusal;
+use crate::schedule::next_s;
+
+const ACTIVITIES_MAX: usize = 30;
+/// The ids of our targets begin with this, which tells their ARNs from those of a forwarded service.
+pub(crate) const ID_PREFIX: &str = "0d26db";
+
+/// A scalable target. Id in the catalog: [`Scalable::id`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Target {
+    pub(crate) of: Scalable,
+    /// The part of its ARNs that tells it from others.
+    pub(crate) id: String,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) min: u32,
+    pub(crate) max: u32,
+    /// Whether the capacity is still to be moved into new bounds.
+    pub(crate) has_new_bounds: bool,
+    /// The members of `SuspendedState` that are true.
+    pub(crate) suspended: BTreeSet<Suspension>,
+    pub(crate) tags: BTreeMap<String, String>,
+    pub(crate) policies: BTreeMap<String, Policy>,
+    pub(crate) schedules: BTreeMap<String, Schedule>,
+    /// Newest first.
+    pub(crate) activities: VecDeque<Activity>,
+    /// The replicas of its global table that have been given a target like it.
+    pub(crate) copied_to: BTreeSet<RegionName>,
+}
+
+impl Record for Target {
+    const TABLE: &'static str = "autoscaling/target";
+    const VERSION: u32 = 1;
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Suspension {
+    #[serde(rename = "DynamicScalingInSuspended")]
+    In,
+    #[serde(rename = "DynamicScalingOutSuspended")]
+    Out,
+    #[serde(rename = "ScheduledScalingSuspended")]
+    Scheduled,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Policy {
+    pub(crate) created_at: UnixMillis,
+    pub(crate) rule: Rule,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Rule {
+    Tracking(Tracking),
+    Steps(Steps),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Tracking {
+    pub(crate) target_value: f64,
+    pub(crate) predefined_metric_specification: Option<Value>,
+    pub(crate) customized_metric_specification: Option<Value>,
+    pub(crate) scale_in_cooldown: Option<u32>,
+    pub(crate) scale_out_cooldown: Option<u32>,
+    pub(crate) disable_scale_in: Option<bool>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Steps {
+    pub(crate) adjustment_type: Adjustment,
+    pub(crate) step_adjustments: Vec<Step>,
+    pub(crate) min_adjustment_magnitude: Option<u32>,
+    pub(crate) cooldown: Option<u32>,
+    pub(crate) metric_aggregation_type: Option<Aggregation>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Adjustment {
+    #[serde(rename = "ChangeInCapacity")]
+    Change,
+    #[serde(rename = "PercentChangeInCapacity")]
+    Percent,
+    #[serde(rename = "ExactCapacity")]
+    Exact,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Aggregation {
+    Average,
+    Minimum,
+    Maximum,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Step {
+    metric_interval_lower_bound: Option<f64>,
+    metric_interval_upper_bound: Option<f64>,
+    pub(crate) scaling_adjustment: i32,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Schedule {
+    pub(crate) created_at: UnixMillis,
+    pub(crate) expression: String,
+    pub(crate) zone: Option<String>,
+    pub(crate) start_s: Option<u64>,
+    pub(crate) end_s: Option<u64>,
+    pub(crate) bounds: Bounds,
+    pub(crate) next_s: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Bounds {
+    pub(crate) min_capacity: Option<u32>,
+    pub(crate) max_capacity: Option<u32>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Activity {
+    pub(crate) id: String,
+    pub(crate) cause: String,
+    pub(crate) from: u32,
+    pub(crate) to: u32,
+    pub(crate) started_at: UnixMillis,
+    /// When its status was set, or a gateway last took it on.
+    pub(crate) changed_at: UnixMillis,
+    pub(crate) status: Status,
+    pub(crate) message: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Status {
+    /// The service has not accepted it yet, as far as is known.
+    Pending,
+    InProgress,
+    Successful,
+    Overridden,
+    Unfulfilled,
+    Failed,
+}
+
+impl Target {
+    pub(crate) fn new(of: Scalable, min: u32, max: u32) -> Target {
+        Target {
+            of,
+            id: format!("{ID_PREFIX}{:030x}", rand::random::<u128>() >> 8),
+            created_at: UnixMillis::now(),
+            min,
+            max,
+            has_new_bounds: true,
+            suspended: BTreeSet::new(),
+            tags: BTreeMap::new(),
+            policies: BTreeMap::new(),
+            schedules: BTreeMap::new(),
+            activities: VecDeque::new(),
+            copied_to: BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn open_activity(&self) -> Option<&Activity> {
+        self.activities
+            .front()
+            .filter(|activity| activity.is_open())
+    }
+
+    pub(crate) fn begin(&mut self, from: u32, to: u32, cause: String, now: UnixMillis) {
+        let id = format!("{:032x}", rand::random::<u128>());
+        self.activities.push_front(Activity {
+            id,
+            cause,
+            from,
+            to,
+            started_at: now,
+            changed_at: now,
+            status: Status::Pending,
+            message: None,
+        });
+        self.activities.truncate(ACTIVITIES_MAX);
+    }
+
+    /// Sets the status of the newest activity.
+    pub(crate) fn set_status(&mut self, status: Status, message: Option<String>, now: UnixMillis) {
+        if let Some(activity) = self.activities.front_mut() {
+            (activity.status, activity.message, activity.changed_at) = (status, message, now);
+        }
+    }
+}
+
+impl Activity {
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self.status, Status::Pending | Status::InProgress)
+    }
+}
+
+impl Step {
+    pub(crate) fn interval(&self) -> (f64, f64) {
+        (
+            self.metric_interval_lower_bound
+                .unwrap_or(f64::NEG_INFINITY),
+            self.metric_interval_upper_bound.unwrap_or(f64::INFINITY),
+        )
+    }
+}
+
+impl Schedule {
+    pub(crate) fn plan_after(&mut self, after_s: u64) -> Result<(), Refusal> {
+        let next = next_s(
+            &self.expression,
+            self.zone.as_deref(),
+            self.start_s.unwrap_or(self.created_at.seconds()),
+            after_s,
+        )?;
+        self.next_s = next.filter(|next_s| self.end_s.is_none_or(|end_s| *next_s <= end_s));
+        Ok(())
+    }
+}
+
+/// Whether the write throughput of a table, or of one of its indexes, is a scalable target.
+#[must_use]
+pub fn scales_writes(view: &View, table: &str, index: Option<&str>) -> bool {
+    Scalable::of_table(table, index, "Write")
+        .is_ok_and(|of| view.entry(&key_of::<Target>(&of.id())).is_some())
+}

@@ -1,0 +1,95 @@
+//! One region as auto scaling reaches it.
+
+use std::sync::Arc;
+
+use quorate_base::{AccountId, RegionName};
+use quorate_control::Catalog;
+use quorate_wire::client::Client;
+use quorate_wire::service::Service;
+
+use crate::model::Target;
+use crate::refusal::Refusal;
+
+/// The parts of one region that the service needs.
+pub struct ScalingRegion {
+    /// Its name.
+    pub name: RegionName,
+    /// The account that owns its resources.
+    pub account: AccountId,
+    /// Its catalog.
+    pub catalog: Catalog,
+    /// RDS, ElastiCache, DynamoDB and CloudWatch.
+    pub apis: Vec<Arc<dyn Service>>,
+    /// The seconds that count as a minute.
+    pub minute_s: u64,
+    /// Seconds after the end of a minute by which its metrics can be read.
+    pub metrics_delay_s: u64,
+}
+
+impl ScalingRegion {
+    pub(crate) fn among<'a>(
+        regions: &'a [ScalingRegion],
+        name: &str,
+    ) -> Result<&'a ScalingRegion, Refusal> {
+        let found = regions.iter().find(|region| region.name.as_str() == name);
+        found.ok_or_else(|| {
+            Refusal::Invalid(format!("This gateway does not serve the region {name}."))
+        })
+    }
+
+    pub(crate) fn client(&self) -> Client<'_> {
+        Client {
+            services: &self.apis,
+            region: &self.name,
+            account: &self.account,
+            request_id: "application-autoscaling",
+        }
+    }
+
+    /// The end of the last minute whose metrics can be read.
+    pub(crate) fn measured_until_s(&self) -> u64 {
+        (quorate_base::UnixMillis::now().seconds() - self.metrics_delay_s) / self.minute_s
+            * self.minute_s
+    }
+
+    pub(crate) fn target_arn(&self, target: &Target) -> String {
+        format!(
+            "arn:aws:application-autoscaling:{}:{}:scalable-target/{}",
+            self.name, self.account, target.id
+        )
+    }
+
+    pub(crate) fn policy_arn(&self, target: &Target, name: &str) -> String {
+        format!("{}:policyName/{name}", self.arn_in(target, "scalingPolicy"))
+    }
+
+    pub(crate) fn schedule_arn(&self, target: &Target, name: &str) -> String {
+        format!(
+            "{}:scheduledActionName/{name}",
+            self.arn_in(target, "scheduledAction")
+        )
+    }
+
+    fn arn_in(&self, Target { id, of, .. }: &Target, kind: &str) -> String {
+        format!(
+            "arn:aws:autoscaling:{}:{}:{kind}:{id}:resource/{}/{}",
+            self.name,
+            self.account,
+            of.namespace(),
+            of.resource
+        )
+    }
+
+    /// AWS uses its service-linked role, whichever role a request names.
+    pub(crate) fn role_arn(&self, target: &Target) -> String {
+        let (account, namespace) = (&self.account, target.of.namespace());
+        let resource = match namespace {
+            "dynamodb" => "DynamoDBTable",
+            "rds" => "RDSCluster",
+            _ => "ElastiCacheRG",
+        };
+        format!(
+            "arn:aws:iam::{account}:role/aws-service-role/{namespace}.application-autoscaling.amazonaws.com/AWSServiceRoleForApplicationAutoScaling_{resource}"
+        )
+    }
+}

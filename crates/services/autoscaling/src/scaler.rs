@@ -1,0 +1,236 @@
+//! The loop that scales. Every gateway runs it, and none leads.
+//!
+//! Invariant: a gateway asks a service for a change only after its own conditional write of the target has claimed that change.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Contested, Stored, Txn};
+
+use crate::decide::{apply_schedules, decide_change, decide_status};
+use crate::model::{Status, Target};
+use crate::refusal::Refusal;
+use crate::region::ScalingRegion;
+use crate::resources::{Resource, describe};
+use crate::signals::wishes;
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+const AT_ONCE_MAX: usize = 8;
+
+/// Scales the targets of one of these regions, until the future is dropped.
+pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
+    let (region, mut minute_s) = (&regions[own], 0);
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let is_new_minute = std::mem::replace(&mut minute_s, region.measured_until_s()) != minute_s;
+        let now_s = UnixMillis::now().seconds();
+        let is_due = |target: &Target| {
+            let is_scheduled = target
+                .schedules
+                .values()
+                .any(|schedule| schedule.next_s.is_some_and(|next_s| next_s <= now_s));
+            is_new_minute
+                || is_scheduled
+                || target.has_new_bounds
+                || target.open_activity().is_some()
+        };
+        // A table's reads and writes are set by one call, so its targets take turns.
+        let mut by_resource: BTreeMap<String, Vec<Stored<Target>>> = BTreeMap::new();
+        match region.catalog.view().select(is_due) {
+            Ok(due) => due.into_iter().for_each(|stored| {
+                by_resource
+                    .entry(stored.record.of.name().to_owned())
+                    .or_default()
+                    .push(stored)
+            }),
+            Err(error) => tracing::warn!(%error, "scalable targets cannot be read"),
+        }
+        let turns = |targets| look_at_each(&regions, region, targets);
+        futures_util::stream::iter(by_resource.into_values())
+            .for_each_concurrent(AT_ONCE_MAX, turns)
+            .await;
+    }
+}
+
+async fn look_at_each(
+    regions: &[ScalingRegion],
+    region: &ScalingRegion,
+    targets: Vec<Stored<Target>>,
+) {
+    for stored in targets {
+        // After a conflict, another gateway has done the work.
+        if let Err(error) = look(regions, region, &stored).await
+            && !error.is_conflict()
+        {
+            tracing::warn!(target = stored.id, %error, "a target was not scaled");
+        }
+    }
+}
+
+async fn look(
+    regions: &[ScalingRegion],
+    region: &ScalingRegion,
+    stored: &Stored<Target>,
+) -> Result<(), Refusal> {
+    let mut target = stored.record.clone();
+    apply_schedules(&mut target, UnixMillis::now().seconds())?;
+    let claimed = match describe(&region.client(), &target.of).await {
+        Ok(resource) => {
+            copy_to_replicas(regions, region, &mut target, &resource.replicas).await?;
+            advance(region, &mut target, &resource)
+                .await?
+                .then_some(resource)
+        }
+        // As at AWS, a target outlives its resource.
+        Err(Refusal::Invalid(why)) => {
+            target.has_new_bounds = false;
+            if target.open_activity().is_some() {
+                target.set_status(Status::Failed, Some(why), UnixMillis::now());
+            }
+            None
+        }
+        Err(error) => return Err(error),
+    };
+    if target != stored.record {
+        region
+            .catalog
+            .commit(Txn::new().replace(stored, &target))
+            .await?;
+    }
+    match claimed {
+        Some(resource) => carry_out(region, &target, resource).await,
+        None => Ok(()),
+    }
+}
+
+/// Ends or begins an activity. True if this gateway is to carry it out.
+async fn advance(
+    region: &ScalingRegion,
+    target: &mut Target,
+    resource: &Resource,
+) -> Result<bool, Refusal> {
+    let (capacity, now) = (resource.capacity, UnixMillis::now());
+    if let Some(activity) = target.open_activity() {
+        let Some(status) = decide_status(activity, capacity, now) else {
+            return Ok(false);
+        };
+        let message = format!(
+            "The capacity is {}{}.",
+            capacity.present,
+            if capacity.is_ready {
+                ""
+            } else {
+                ", and not all of it is in service"
+            }
+        );
+        target.set_status(status, Some(message), now);
+        return Ok(status == Status::Pending);
+    }
+    if !capacity.takes_changes {
+        return Ok(false);
+    }
+    // A minute's metrics are acted on once, however many gateways read them.
+    let is_acted_on = target.activities.front().is_some_and(|last| {
+        last.started_at.seconds() >= region.measured_until_s() + region.metrics_delay_s
+    });
+    let wishes = if is_acted_on || target.has_new_bounds {
+        Vec::new()
+    } else {
+        wishes(region, target, capacity.present).await?
+    };
+    let change = decide_change(target, capacity, &wishes, now, region.minute_s);
+    target.has_new_bounds = false;
+    let Some((to, cause)) = change else {
+        return Ok(false);
+    };
+    target.begin(capacity.present, to, cause, UnixMillis::now());
+    Ok(true)
+}
+
+async fn carry_out(
+    region: &ScalingRegion,
+    target: &Target,
+    resource: Resource,
+) -> Result<(), Refusal> {
+    let activity = &target.activities[0];
+    tracing::info!(
+        target = target.of.id(),
+        from = activity.from,
+        to = activity.to,
+        cause = activity.cause,
+        "scaling"
+    );
+    let (status, message) = match resource
+        .change(&region.client(), &target.of, activity)
+        .await
+    {
+        Ok(()) => (Status::InProgress, None),
+        Err(refused) => {
+            let passes = refused.status.is_server_error()
+                || ["State", "InUse", "AlreadyExists"]
+                    .iter()
+                    .any(|word| refused.code.contains(word));
+            (
+                if passes {
+                    Status::Pending
+                } else {
+                    Status::Failed
+                },
+                Some(refused.to_string()),
+            )
+        }
+    };
+    let note = |newest: &mut Target| {
+        let is_still_ours = newest.open_activity() == Some(activity);
+        newest.set_status(status, message.clone(), UnixMillis::now());
+        is_still_ours
+    };
+    region.catalog.update(&target.of.id(), note).await?;
+    Ok(())
+}
+
+/// Gives a new replica of a global table the bounds and the policy of this one, if the gateway serves its region.
+async fn copy_to_replicas(
+    regions: &[ScalingRegion],
+    own: &ScalingRegion,
+    target: &mut Target,
+    replicas: &[String],
+) -> Result<(), Refusal> {
+    target
+        .copied_to
+        .retain(|name| replicas.contains(&name.to_string()));
+    for other in regions
+        .iter()
+        .filter(|other| replicas.contains(&other.name.to_string()))
+    {
+        if target.policies.is_empty()
+            || !target.copied_to.insert(other.name.clone())
+            || other
+                .catalog
+                .view()
+                .read::<Target>(&target.of.id())?
+                .is_some()
+        {
+            continue;
+        }
+        let copy = Target {
+            policies: target.policies.clone(),
+            copied_to: [own.name.clone()].into(),
+            ..Target::new(target.of.clone(), target.min, target.max)
+        };
+        // A region that is away must not keep this one from scaling.
+        if let Err(error) = other
+            .catalog
+            .commit(Txn::new().insert(&target.of.id(), &copy))
+            .await
+        {
+            tracing::warn!(region = %other.name, %error, "a replica has not got its auto scaling yet");
+            target.copied_to.remove(&other.name);
+        }
+    }
+    Ok(())
+}

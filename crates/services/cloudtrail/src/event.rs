@@ -1,0 +1,216 @@
+//! One record. Source of the shape: "CloudTrail record contents" in the CloudTrail user guide.
+
+use std::collections::BTreeSet;
+
+use http::StatusCode;
+use serde_json::{Value, json};
+
+use quorate_base::{AccountId, RegionName, UnixMillis};
+use quorate_policy::{Circumstances, Need, Principal, Rights};
+use quorate_wire::access::{Effect, Operation};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::Call;
+
+use crate::parameters;
+
+const RESOURCES_MAX: usize = 10;
+
+/// Each class of records has its own room, so that a flood of one pushes out none of another.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
+pub enum Class {
+    /// Changes that succeeded.
+    Change,
+    /// Calls that policies refused or would refuse, and changes that failed.
+    Refusal,
+    /// Calls without a valid signature.
+    Unauthenticated,
+    /// Forwarded changes, sessions, and changes of data.
+    Bulk,
+}
+
+impl Class {
+    /// Every process of a region holds a copy of the catalog.
+    pub(crate) fn bytes_max(self) -> usize {
+        match self {
+            Class::Change => 4 << 20,
+            Class::Refusal | Class::Bulk => 1 << 20,
+            Class::Unauthenticated => 256 << 10,
+        }
+    }
+}
+
+/// A record that is being put together. Every text from a client is cut to a bound.
+#[derive(Debug, Clone)]
+pub struct Event {
+    /// Its class.
+    pub class: Class,
+    pub(crate) body: Value,
+}
+
+impl Event {
+    /// A call of the service with this signing name.
+    #[must_use]
+    pub fn new(
+        service: &str,
+        operation: &Operation,
+        call: &Circumstances<'_>,
+        request_id: &str,
+    ) -> Event {
+        let is_data = matches!(operation.effect, Effect::DataRead | Effect::DataChange);
+        let id = format!("{:032x}", rand::random::<u128>());
+        let body = json!({
+            "eventVersion": "1.08",
+            "eventID": format!("{}-{}-4{}-8{}-{}", &id[..8], &id[8..12], &id[13..16], &id[17..20], &id[20..]),
+            "eventTime": format!("{:.19}Z", UnixMillis(call.now_s * 1_000).to_iso8601()),
+            "eventSource": format!("{service:.64}.amazonaws.com"),
+            "eventName": format!("{:.128}", operation.name),
+            "eventType": "AwsApiCall",
+            "eventCategory": if is_data { "Data" } else { "Management" },
+            "managementEvent": !is_data,
+            "readOnly": matches!(operation.effect, Effect::Read | Effect::DataRead),
+            "awsRegion": format!("{:.64}", call.region),
+            "sourceIPAddress": call.source.map(|ip| ip.to_canonical()),
+            "userAgent": call.user_agent.map(|agent| format!("{agent:.80}")),
+            "requestID": request_id,
+            "userIdentity": { "type": "Unknown" },
+            "requestParameters": null,
+            "responseElements": null,
+        });
+        Event {
+            // Every key may ask for sessions, without end.
+            class: if is_data || service == "sts" {
+                Class::Bulk
+            } else {
+                Class::Change
+            },
+            body,
+        }
+    }
+
+    /// A change that an operator's command made in the catalog itself.
+    #[must_use]
+    pub fn of_command(
+        service: &str,
+        operation: &str,
+        region: &RegionName,
+        account: &AccountId,
+    ) -> Event {
+        let call = Circumstances {
+            now_s: UnixMillis::now().seconds(),
+            region: region.as_str(),
+            user_agent: Some("quorate"),
+            ..Circumstances::default()
+        };
+        Event::new(service, &Operation::named(operation), &call, "")
+            .by("", Some(&Rights::root(account.as_str())))
+    }
+
+    /// Names the caller. It has no rights if its signature was not valid.
+    #[must_use]
+    pub fn by(mut self, access_key: &str, rights: Option<&Rights>) -> Event {
+        if let Some(rights) = rights {
+            let mut who = match &rights.principal {
+                Principal::Root => json!({ "type": "Root" }),
+                Principal::User(name) => json!({ "type": "IAMUser", "userName": name }),
+                Principal::Role(arn) => json!({
+                    "type": "AssumedRole",
+                    "sessionContext": { "sessionIssuer": { "type": "Role", "arn": arn, "userName": arn.rsplit('/').next() } },
+                }),
+            };
+            who["principalId"] = json!(rights.id);
+            who["arn"] = json!(rights.arn);
+            who["accountId"] = json!(rights.account);
+            self.body["userIdentity"] = who;
+            self.body["recipientAccountId"] = json!(rights.account);
+        } else {
+            self.class = Class::Unauthenticated;
+        }
+        // A client may have swapped its key's id and secret. Ids have 20 characters.
+        let shown = if rights.is_some() || access_key.len() <= 20 {
+            128
+        } else {
+            4
+        };
+        self.body["userIdentity"]["accessKeyId"] = json!(format!("{access_key:.shown$}"));
+        self
+    }
+
+    /// Names the resources.
+    #[must_use]
+    pub fn on(mut self, needs: &[Need]) -> Event {
+        let mut seen = BTreeSet::new();
+        let arns = needs
+            .iter()
+            .map(|need| &need.resource)
+            .filter(|arn| *arn != "*" && seen.insert(*arn));
+        self.body["resources"] = arns
+            .take(RESOURCES_MAX)
+            .map(|arn| json!({ "ARN": format!("{arn:.600}") }))
+            .collect();
+        self
+    }
+
+    /// Adds the parameters of a management call, without secrets.
+    #[must_use]
+    pub fn with_parameters(mut self, call: &Call) -> Event {
+        if self.body["managementEvent"] == true {
+            self.body["requestParameters"] = parameters::shown(call);
+        }
+        self
+    }
+
+    /// Adds a member of `additionalEventData`.
+    pub fn remark(&mut self, name: &str, text: &str) {
+        self.body["additionalEventData"][name] = json!(format!("{text:.1024}"));
+    }
+
+    /// The front door refused the call.
+    #[must_use]
+    pub fn refused(mut self, error: &FrontDoorError) -> Event {
+        // Other messages may quote a parameter or a header.
+        if error.code.starts_with("AccessDenied") {
+            self.body["errorMessage"] = json!(format!("{:.1024}", error.message));
+        }
+        self.failed(error.code)
+    }
+
+    /// The service answered. Of a success only the id of a new key is kept, and of an error only its code.
+    #[must_use]
+    pub fn answered(mut self, status: StatusCode, headers: &http::HeaderMap, body: &[u8]) -> Event {
+        let text = String::from_utf8_lossy(&body[..body.len().min(4_096)]);
+        let between = |open: &str, close: char| text.split_once(open)?.1.split(close).next();
+        if status.as_u16() < 400 {
+            let name = self.body["eventName"].as_str();
+            let holder = match name {
+                Some("CreateAccessKey") => "accessKey",
+                Some("AssumeRole" | "GetSessionToken") => "credentials",
+                _ => return self,
+            };
+            self.body["responseElements"] =
+                json!({ holder: { "accessKeyId": between("<AccessKeyId>", '<') } });
+            return self;
+        }
+        let in_header = headers
+            .get("x-amzn-errortype")
+            .and_then(|code| code.to_str().ok());
+        let in_body = if text.starts_with('<') {
+            between("<Code>", '<')
+        } else {
+            between("\"__type\":\"", '"')
+        };
+        let code = in_header
+            .or(in_body)
+            .and_then(|code| code.rsplit('#').next());
+        self.failed(code.unwrap_or(status.as_str()))
+    }
+
+    fn failed(mut self, code: &str) -> Event {
+        self.body["errorCode"] = json!(format!("{code:.128}"));
+        if self.class != Class::Unauthenticated {
+            self.class = Class::Refusal;
+        }
+        self
+    }
+}

@@ -1,0 +1,13 @@
+//! The audit trail: records of calls in CloudTrail's shape, kept in each region's catalog.
+//!
+//! Must not know how a call is judged, or what it does.
+
+mod event;
+mod lookup;
+mod parameters;
+mod service;
+mod trail;
+
+pub use event::{Class, Event};
+pub use lookup::{Lookup, user_name};
+pub use trail::Trail;

@@ -1,0 +1,248 @@
+//! The way of records into a region's catalog.
+//!
+//! Invariants
+//! - A record leaves the queue only after its commit. Its id is fixed, so a repeated commit adds nothing.
+//! - The transaction that adds records removes those for which their class has no room.
+//! - A record that finds the queue full is counted, and the count becomes a record.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Record, Txn};
+use quorate_policy::Circumstances;
+use quorate_wire::access::Operation;
+
+use crate::event::{Class, Event};
+
+/// As CloudTrail's event history.
+pub(crate) const KEPT_MS: u64 = 90 * 24 * 3_600_000;
+/// Refusals cause at most one commit in this time.
+const GATHER: Duration = Duration::from_secs(1);
+/// The answer to a change waits so long for its record.
+const COMMIT_WAIT: Duration = Duration::from_secs(2);
+
+/// A stored record. Ids are in the order of time.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Kept {
+    pub(crate) at: UnixMillis,
+    class: Class,
+    pub(crate) json: Arc<str>,
+}
+
+impl Record for Kept {
+    const TABLE: &'static str = "cloudtrail/event";
+    const VERSION: u32 = 1;
+}
+
+#[derive(Default)]
+struct Queue {
+    records: Vec<(String, Kept)>,
+    dropped: BTreeMap<Class, u64>,
+    serial: u64,
+}
+
+impl Queue {
+    fn push(&mut self, event: &Event) {
+        let at = UnixMillis::now();
+        self.serial += 1;
+        let id = format!(
+            "{:013}{:010x}{:08x}",
+            at.0,
+            self.serial,
+            rand::random::<u32>()
+        );
+        self.records.push((
+            id,
+            Kept {
+                at,
+                class: event.class,
+                json: event.body.to_string().into(),
+            },
+        ));
+    }
+}
+
+pub(crate) struct RegionTrail {
+    pub(crate) name: RegionName,
+    pub(crate) catalog: Catalog,
+    queue: Mutex<Queue>,
+    writing: tokio::sync::Mutex<()>,
+    filled: Notify,
+}
+
+/// The trails of the regions that a process serves.
+pub struct Trail {
+    pub(crate) regions: Vec<Arc<RegionTrail>>,
+}
+
+impl Trail {
+    /// Starts a task for each region, of which there is at least one. The first takes the records of unknown regions.
+    pub fn start(regions: impl IntoIterator<Item = (RegionName, Catalog)>) -> Trail {
+        let start = |(name, catalog)| {
+            let trail = Arc::new(RegionTrail {
+                name,
+                catalog,
+                queue: Mutex::default(),
+                writing: Default::default(),
+                filled: Notify::new(),
+            });
+            tokio::spawn(trail.clone().run());
+            trail
+        };
+        Trail {
+            regions: regions.into_iter().map(start).collect(),
+        }
+    }
+
+    fn of(&self, event: &Event) -> &RegionTrail {
+        let own = self
+            .regions
+            .iter()
+            .find(|region| event.body["awsRegion"] == region.name.as_str());
+        own.unwrap_or(&self.regions[0])
+    }
+
+    /// Queues a record. False if the queue had no room.
+    pub fn note(&self, event: &Event) -> bool {
+        let region = self.of(event);
+        let mut queue = region.queue();
+        let of_class = queue
+            .records
+            .iter()
+            .filter(|(_, kept)| kept.class == event.class);
+        let has_room =
+            of_class.map(|(_, kept)| kept.json.len()).sum::<usize>() < event.class.bytes_max() / 4;
+        if has_room {
+            queue.push(event);
+        } else {
+            *queue.dropped.entry(event.class).or_default() += 1;
+        }
+        region.filled.notify_one();
+        has_room
+    }
+
+    /// Queues a record. For a change it also waits until two zones have it, within a bound.
+    pub async fn keep(&self, event: &Event) {
+        self.note(event);
+        if event.class == Class::Change {
+            let outcome = tokio::time::timeout(COMMIT_WAIT, self.of(event).flush()).await;
+            if !matches!(outcome, Ok(Ok(()))) {
+                tracing::warn!(
+                    ?outcome,
+                    "a change is answered before its audit record is stored"
+                );
+            }
+        }
+    }
+}
+
+impl RegionTrail {
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().expect("no holder panics")
+    }
+
+    async fn run(self: Arc<Self>) {
+        loop {
+            self.filled.notified().await;
+            tokio::time::sleep(GATHER).await;
+            while let Err(error) = self.flush().await {
+                tracing::warn!(region = %self.name, %error, "audit records wait in memory");
+                tokio::time::sleep(GATHER * 5).await;
+            }
+            self.report_dropped();
+        }
+    }
+
+    fn report_dropped(&self) {
+        let mut queue = self.queue();
+        for (class, count) in std::mem::take(&mut queue.dropped) {
+            let now = Circumstances {
+                now_s: UnixMillis::now().seconds(),
+                region: self.name.as_str(),
+                ..Circumstances::default()
+            };
+            let mut event = Event {
+                class,
+                ..Event::new("cloudtrail", &Operation::named("EventsDropped"), &now, "")
+            };
+            event.remark("count", &count.to_string());
+            queue.push(&event);
+            self.filled.notify_one();
+        }
+    }
+
+    pub(crate) async fn flush(&self) -> Result<(), CatalogError> {
+        let _alone = self.writing.lock().await;
+        let records = self.queue().records.clone();
+        if records.is_empty() {
+            return Ok(());
+        }
+        let (view, now) = (self.catalog.view(), UnixMillis::now());
+        let mut bytes = BTreeMap::<Class, usize>::new();
+        let mut count = |kept: &Kept| *bytes.entry(kept.class).or_default() += kept.json.len();
+        records.iter().for_each(|(_, kept)| count(kept));
+        view.visit(|_, _, kept| count(kept))?;
+        let mut old = Vec::new();
+        view.visit(|id, _, kept: &Kept| {
+            let held = bytes.entry(kept.class).or_default();
+            if *held > kept.class.bytes_max() || now.millis_since(kept.at) > KEPT_MS {
+                *held = held.saturating_sub(kept.json.len());
+                old.push(id.to_owned());
+            }
+        })?;
+        let txn = old
+            .iter()
+            .fold(Txn::new(), |txn, id| txn.discard::<Kept>(id));
+        self.catalog
+            .commit(
+                records
+                    .iter()
+                    .fold(txn, |txn, (id, kept)| txn.put(id, kept)),
+            )
+            .await?;
+        self.queue().records.drain(..records.len());
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_flood_is_bounded_and_counted_and_pushes_out_no_change() {
+        let catalog = Catalog::in_memory();
+        let trail = Trail::start([("us-east-1".parse().unwrap(), catalog.clone())]);
+        let change = Event::new(
+            "rds",
+            &Operation::named("DeleteDBInstance"),
+            &Circumstances::default(),
+            "",
+        );
+        trail.keep(&change).await;
+        let (flood, region) = (change.clone().by("AKIA", None), &trail.regions[0]);
+        let mut dropped = 0;
+        for _ in 0..8 {
+            dropped += (0..300).filter(|_| !trail.note(&flood)).count();
+            region.flush().await.unwrap();
+        }
+        region.report_dropped();
+        region.flush().await.unwrap();
+        let all = catalog.list::<Kept>().await.unwrap();
+        assert_eq!(all[0].record.class, Class::Change);
+        let bytes: usize = all[1..].iter().map(|kept| kept.record.json.len()).sum();
+        assert!((250 << 10..=256 << 10).contains(&bytes), "{bytes}");
+        assert!(
+            all.last()
+                .unwrap()
+                .record
+                .json
+                .contains(&format!(r#""count":"{dropped}""#))
+        );
+    }
+}

@@ -1,0 +1,12 @@
+//! Metric alarms. Every gateway evaluates them, and a conditional write makes each change of state count once.
+
+mod evaluation;
+mod notices;
+mod record;
+mod rule;
+
+pub(crate) use evaluation::evaluate;
+pub(crate) use notices::{change_state, deliver};
+pub(crate) use record::{Alarm, AlarmHistory, Tags};
+pub use record::{AlarmState, alarm_name, alarm_state, has_fast_alarms};
+pub(crate) use rule::Rule;

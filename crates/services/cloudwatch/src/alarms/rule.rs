@@ -1,0 +1,179 @@
+//! The comparison that an alarm makes, and the state that follows from its datapoints. Pure.
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::alarms::record::AlarmState;
+use crate::query::{MetricStat, Plan, Query};
+use crate::refusal::{Refusal, require};
+
+/// AWS's bound.
+const LOOK_BACK_S_MAX: u64 = 7 * 86_400;
+/// AWS's "evaluation range": so many older periods stand in for missing ones.
+const SPARE_PERIODS: u64 = 2;
+
+#[derive(Debug, Clone, Copy, Deserialize)]
+enum Comparison {
+    #[serde(rename = "GreaterThanOrEqualToThreshold")]
+    AtLeast,
+    #[serde(rename = "GreaterThanThreshold")]
+    Above,
+    #[serde(rename = "LessThanThreshold")]
+    Below,
+    #[serde(rename = "LessThanOrEqualToThreshold")]
+    AtMost,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Rule {
+    comparison_operator: Comparison,
+    threshold: f64,
+    evaluation_periods: u16,
+    datapoints_to_alarm: Option<u16>,
+    treat_missing_data: Option<String>,
+    namespace: Option<String>,
+}
+
+fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Refusal> {
+    T::deserialize(value).map_err(|error| Refusal::Invalid(format!("{error}.")))
+}
+
+impl Rule {
+    /// The error says why an alarm cannot be evaluated.
+    pub(crate) fn of(settings: &Value) -> Result<(Rule, Plan), Refusal> {
+        require(settings["ThresholdMetricId"].is_null(), || {
+            "Anomaly detection is not offered.".into()
+        })?;
+        let rule: Rule = read(settings)?;
+        let plan = Plan::new(if settings["MetricName"].is_null() {
+            read(&settings["Metrics"])?
+        } else {
+            let stat = settings["Statistic"]
+                .as_str()
+                .or(settings["ExtendedStatistic"].as_str());
+            let (Some(stat), Some(period)) = (stat, read(&settings["Period"])?) else {
+                return Err(Refusal::Invalid(
+                    "It needs a Statistic and a Period.".into(),
+                ));
+            };
+            let stat = MetricStat {
+                metric: read(settings)?,
+                period,
+                stat: stat.into(),
+                unit: read(&settings["Unit"])?,
+            };
+            vec![Query {
+                id: "m".into(),
+                metric_stat: Some(stat),
+                ..Query::default()
+            }]
+        })?;
+        require(plan.rehearse()? == 1, || {
+            "Exactly one of its queries must return one time series.".into()
+        })?;
+        require(
+            plan.period_s * u64::from(rule.evaluation_periods) <= LOOK_BACK_S_MAX,
+            || "It looks back more than a week.".into(),
+        )?;
+        require(
+            (1..=rule.evaluation_periods).contains(&rule.needed()),
+            || "DatapointsToAlarm must be from 1 to EvaluationPeriods.".into(),
+        )?;
+        Ok((rule, plan))
+    }
+
+    /// The number of periods that [`Rule::decide`] wants.
+    pub(super) fn periods(&self) -> u64 {
+        u64::from(self.evaluation_periods) + SPARE_PERIODS
+    }
+
+    fn needed(&self) -> u16 {
+        self.datapoints_to_alarm.unwrap_or(self.evaluation_periods)
+    }
+
+    fn breaches(&self, value: f64) -> bool {
+        match self.comparison_operator {
+            Comparison::AtLeast => value >= self.threshold,
+            Comparison::Above => value > self.threshold,
+            Comparison::Below => value < self.threshold,
+            Comparison::AtMost => value <= self.threshold,
+        }
+    }
+
+    /// The state that these periods call for, newest first; none if it stays.
+    pub(super) fn decide(&self, periods: &[Option<f64>]) -> Option<(AlarmState, String)> {
+        let (wanted, needed) = (
+            usize::from(self.evaluation_periods),
+            usize::from(self.needed()),
+        );
+        let usual = if self.namespace.as_deref() == Some("AWS/DynamoDB") {
+            "ignore"
+        } else {
+            "missing"
+        };
+        let missing = self.treat_missing_data.as_deref().unwrap_or(usual);
+        let values: Vec<f64> = periods.iter().flatten().copied().take(wanted).collect();
+        let breaching = values.iter().filter(|value| self.breaches(**value)).count();
+        let is_old_breach = periods.iter().skip(needed - 1).any(Option::is_some);
+        let state = match missing {
+            _ if breaching >= needed => AlarmState::Alarm,
+            "breaching" if breaching + wanted - values.len() >= needed => AlarmState::Alarm,
+            "breaching" | "notBreaching" => AlarmState::Ok,
+            _ if breaching < values.len() => AlarmState::Ok,
+            "ignore" => return None,
+            _ if values.is_empty() => AlarmState::InsufficientData,
+            // Nothing but breaches and gaps. AWS waits, in case the next datapoint is good.
+            _ if is_old_breach => AlarmState::Alarm,
+            _ => return None,
+        };
+        let reason = match values.first() {
+            Some(last) => format!(
+                "{breaching} of the last {} datapoints breached the threshold {}. The last was {last}.",
+                values.len(),
+                self.threshold
+            ),
+            None => format!("The last {wanted} periods had no data."),
+        };
+        Some((state, reason))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The cases of "How alarm state is evaluated when data is missing". A dot keeps the state.
+    #[test]
+    fn missing_data_counts_as_in_the_user_guide() {
+        for (needed, points, expected) in [
+            (3, "0-X-X", "OOOO"),
+            (3, "----0", "OOOO"),
+            (3, "-----", "I.AO"),
+            (3, "0XX-X", "AAAA"),
+            (3, "--X--", "A.AO"),
+            (2, "0-X-X", "AAAA"),
+            (2, "0-X--", "OOAO"),
+            (2, "----0", "OOAO"),
+            (2, "---X-", "A.AO"),
+        ] {
+            let periods = Vec::from_iter(
+                points
+                    .chars()
+                    .rev()
+                    .map(|point| (point != '-').then_some(f64::from(point == 'X'))),
+            );
+            let states = ["missing", "ignore", "breaching", "notBreaching"].map(|missing| {
+                let settings = json!({
+                    "ComparisonOperator": "GreaterThanThreshold", "Threshold": 0, "EvaluationPeriods": 3,
+                    "DatapointsToAlarm": needed, "TreatMissingData": missing,
+                });
+                read::<Rule>(&settings).unwrap().decide(&periods).map_or(".", |(state, _)| &state.word()[..1])
+            });
+            assert_eq!(states.concat(), expected, "{needed} of {points}");
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! `PutMetricData`.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_metrics::Summary;
+
+use crate::api::request::Request;
+use crate::query::MetricShape;
+use crate::refusal::Refusal;
+
+/// AWS's bounds.
+const DATA_MAX: usize = 1_000;
+const VALUES_MAX: usize = 150;
+const DIMENSIONS_MAX: usize = 30;
+const PAST_S_MAX: u64 = 14 * 86_400;
+const FUTURE_S_MAX: u64 = 2 * 3_600;
+const MAGNITUDE_MAX: f64 = 2.348e108;
+/// The names of all metrics are held in memory.
+const DIMENSION_BYTES_MAX: usize = 2_048;
+const UNITS: &str = "None Count Percent Seconds Milliseconds Microseconds Bytes Kilobytes Megabytes Gigabytes Terabytes \
+    Bits Kilobits Megabits Gigabits Terabits Count/Second Bytes/Second Kilobytes/Second Megabytes/Second Gigabytes/Second \
+    Terabytes/Second Bits/Second Kilobits/Second Megabits/Second Gigabits/Second Terabits/Second";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Datum {
+    #[serde(flatten)]
+    metric: MetricShape,
+    timestamp: Option<f64>,
+    value: Option<f64>,
+    #[serde(default)]
+    values: Vec<f64>,
+    #[serde(default)]
+    counts: Vec<f64>,
+    statistic_values: Option<Totals>,
+    unit: Option<String>,
+    storage_resolution: Option<u64>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Totals {
+    sample_count: f64,
+    sum: f64,
+    minimum: f64,
+    maximum: f64,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct OfEntity {
+    metric_data: Vec<Datum>,
+}
+
+fn check(holds: bool, why: &str) -> Result<(), Refusal> {
+    holds
+        .then_some(())
+        .ok_or_else(|| Refusal::InvalidValue(format!("The parameter {why}.")))
+}
+
+fn is_name(text: &str, bytes_max: usize) -> bool {
+    !text.trim().is_empty() && text.len() <= bytes_max && !text.contains(char::is_control)
+}
+
+impl Request<'_> {
+    pub(super) async fn put_data(&self) -> Result<Value, Refusal> {
+        let namespace: String = self.required("Namespace")?;
+        check(
+            is_name(&namespace, 255) && !namespace.starts_with("AWS/"),
+            "Namespace must have 1 to 255 characters, and not begin with AWS/",
+        )?;
+        let mut data: Vec<Datum> = self.optional("MetricData")?.unwrap_or_default();
+        data.extend(
+            self.optional::<Vec<OfEntity>>("EntityMetricData")?
+                .into_iter()
+                .flatten()
+                .flat_map(|entity| entity.metric_data),
+        );
+        check(
+            (1..=DATA_MAX).contains(&data.len()),
+            "MetricData must have 1 to 1000 members",
+        )?;
+        let mut samples = Vec::new();
+        for mut datum in data {
+            datum.metric.namespace.clone_from(&namespace);
+            datum.check_names()?;
+            let unit = UNITS
+                .split(' ')
+                .find(|unit| *unit == datum.unit.as_deref().unwrap_or("None"));
+            let unit = unit.ok_or_else(|| {
+                Refusal::InvalidValue(format!("The parameter Unit must be one of: {UNITS}."))
+            })?;
+            let (at_s, summary) = (
+                datum.period(self.region.history.recorder.minute_s())?,
+                datum.summary()?,
+            );
+            samples.extend(
+                (summary.count > 0.0).then(|| (datum.metric.metric(), unit, at_s, summary)),
+            );
+        }
+        self.region.history.put(samples).await?;
+        Ok(json!({}))
+    }
+}
+
+impl Datum {
+    fn check_names(&self) -> Result<(), Refusal> {
+        let dimensions = self.metric.metric().of.dimensions;
+        check(
+            is_name(&self.metric.metric_name, 255),
+            "MetricName must have 1 to 255 characters",
+        )?;
+        check(
+            dimensions.len() == self.metric.dimensions.len(),
+            "Dimensions must not have a name twice",
+        )?;
+        check(
+            dimensions
+                .iter()
+                .all(|(name, value)| is_name(name, 255) && is_name(value, 1_024)),
+            "Dimensions needs names of 1 to 255 characters, and values of 1 to 1024",
+        )?;
+        let bytes: usize = dimensions
+            .iter()
+            .map(|(name, value)| name.len() + value.len())
+            .sum();
+        check(
+            dimensions.len() <= DIMENSIONS_MAX && bytes <= DIMENSION_BYTES_MAX,
+            "Dimensions has at most 30 members, and 2048 bytes in all",
+        )
+    }
+
+    fn period(&self, minute_s: u64) -> Result<u64, Refusal> {
+        let now_s = UnixMillis::now().seconds();
+        let at_s = self.timestamp.map_or(now_s, |seconds| seconds as u64);
+        check(
+            (now_s - PAST_S_MAX..=now_s + FUTURE_S_MAX).contains(&at_s),
+            "Timestamp must specify a time within the past two weeks, or the next two hours",
+        )?;
+        check(
+            matches!(self.storage_resolution, None | Some(1 | 60)),
+            "StorageResolution must be 1 or 60",
+        )?;
+        Ok(at_s - at_s % self.storage_resolution.unwrap_or(60).min(minute_s))
+    }
+
+    fn summary(&self) -> Result<Summary, Refusal> {
+        let mut all = Summary::default();
+        match (self.value, &self.values[..], &self.statistic_values) {
+            (Some(value), [], None) => all = Summary::of(value, 1.0),
+            // CloudWatch's agent sends the totals beside the values.
+            (None, values @ [_, ..], _) => {
+                check(values.len() <= VALUES_MAX, "Values has at most 150 members")?;
+                check(
+                    self.counts.is_empty() || self.counts.len() == values.len(),
+                    "Counts must be as long as Values",
+                )?;
+                check(
+                    self.counts.iter().all(|count| *count >= 0.0),
+                    "Counts must not be negative",
+                )?;
+                let counted = values
+                    .iter()
+                    .zip(self.counts.iter().chain(std::iter::repeat(&1.0)));
+                counted
+                    .filter(|(_, count)| **count > 0.0)
+                    .for_each(|(value, count)| all.add(&Summary::of(*value, *count)));
+            }
+            (None, [], Some(totals)) => {
+                check(
+                    totals.sample_count > 0.0 && totals.minimum <= totals.maximum,
+                    "StatisticValues needs a positive SampleCount, and a Minimum up to the Maximum",
+                )?;
+                all = Summary::of_totals(
+                    totals.sample_count,
+                    totals.sum,
+                    totals.minimum,
+                    totals.maximum,
+                );
+            }
+            _ => {
+                return Err(Refusal::InvalidCombination(
+                    "A datum needs exactly one of Value, Values and StatisticValues.".into(),
+                ));
+            }
+        }
+        check(
+            [all.count, all.sum, all.min, all.max]
+                .iter()
+                .all(|number| number.abs() <= MAGNITUDE_MAX),
+            "Value must be from -2^360 to 2^360",
+        )?;
+        Ok(all)
+    }
+}

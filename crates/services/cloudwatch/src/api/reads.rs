@@ -1,0 +1,170 @@
+//! `ListMetrics`, `GetMetricStatistics` and `GetMetricData`.
+
+use std::ops::Range;
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+
+use crate::api::request::Request;
+use crate::history::KEPT_S;
+use crate::query::{Line, MetricShape, Plan, Query, Statistic, by_period, check_period};
+use crate::refusal::{Refusal, require};
+
+/// AWS's bounds.
+const LISTED_MAX: usize = 500;
+const STATISTICS_MAX: u64 = 1_440;
+const DATAPOINTS_MAX: usize = 100_800;
+const RECENT_S: u64 = 3 * 3_600;
+
+impl Request<'_> {
+    pub(super) async fn list_metrics(&self) -> Result<Value, Refusal> {
+        let (filter, offset): (MetricShape, _) = (self.whole()?, self.offset()?);
+        let age_s = if self.body["RecentlyActive"] == "PT3H" {
+            RECENT_S
+        } else {
+            KEPT_S
+        };
+        let all = self
+            .region
+            .history
+            .newest(&filter.namespace, UnixMillis::now().seconds() - age_s)
+            .await?;
+        let mut found = all
+            .0
+            .into_keys()
+            .filter(|metric| filter.admits(metric))
+            .skip(offset)
+            .map(MetricShape::of);
+        let mut answer = json!({ "Metrics": Vec::from_iter(found.by_ref().take(LISTED_MAX)) });
+        if found.next().is_some() {
+            answer["NextToken"] = json!((offset + LISTED_MAX).to_string());
+        }
+        Ok(answer)
+    }
+
+    /// As at AWS, the start is rounded down to a minute, or to a shorter period.
+    fn span_s(&self, period_s: u64) -> Result<Range<u64>, Refusal> {
+        let (start, end): (f64, f64) = (self.required("StartTime")?, self.required("EndTime")?);
+        if start >= end {
+            return Err(Refusal::InvalidValue(
+                "The parameter StartTime must be less than parameter EndTime.".into(),
+            ));
+        }
+        let start_s = start as u64;
+        Ok(start_s - start_s % period_s.min(60)..end.ceil() as u64)
+    }
+
+    pub(super) async fn get_statistics(&self) -> Result<Value, Refusal> {
+        self.required::<String>("Namespace")?;
+        let (label, metric): (String, _) = (
+            self.required("MetricName")?,
+            self.whole::<MetricShape>()?.metric(),
+        );
+        let (period_s, unit) = (
+            check_period(self.required("Period")?)?,
+            self.optional::<String>("Unit")?,
+        );
+        let span_s = self.span_s(period_s)?;
+        let count = (span_s.end - self.required::<f64>("StartTime")? as u64) / period_s;
+        if count > STATISTICS_MAX {
+            return Err(Refusal::InvalidCombination(format!(
+                "You have requested up to {count} datapoints, which exceeds the limit of {STATISTICS_MAX}. \
+                 You may reduce the datapoints requested by increasing Period, or decreasing the time range."
+            )));
+        }
+        let mut statistics = Vec::new();
+        for list in ["Statistics", "ExtendedStatistics"] {
+            for name in self.optional::<Vec<String>>(list)?.unwrap_or_default() {
+                statistics.push((Statistic::parse(&name)?, name));
+            }
+        }
+        if !(1..=15).contains(&statistics.len()) {
+            return Err(Refusal::InvalidCombination(
+                "Specify up to 5 Statistics, or up to 10 ExtendedStatistics.".into(),
+            ));
+        }
+        let batch = self
+            .region
+            .history
+            .read([metric].into(), span_s.clone())
+            .await?;
+        let mut points = Vec::new();
+        for series in batch
+            .0
+            .values()
+            .filter(|series| unit.as_ref().is_none_or(|unit| *unit == series.unit))
+        {
+            for (at_s, samples) in by_period(series, span_s.start, period_s) {
+                let mut point = json!({ "Timestamp": at_s as f64, "Unit": series.unit });
+                for (statistic, name) in &statistics {
+                    match (statistic, statistic.of(&samples)) {
+                        (_, None) => {}
+                        (Statistic::Percentile(_), Some(value)) => {
+                            point["ExtendedStatistics"][name] = json!(value)
+                        }
+                        (_, Some(value)) => point[name] = json!(value),
+                    }
+                }
+                points.push(point);
+            }
+        }
+        Ok(json!({ "Label": label, "Datapoints": points }))
+    }
+
+    pub(super) async fn get_data(&self) -> Result<Value, Refusal> {
+        let queries: Vec<Query> = self.required("MetricDataQueries")?;
+        for stat in queries.iter().flat_map(|query| &query.metric_stat) {
+            check_period(stat.period)?;
+        }
+        let (plan, offset) = (Plan::new(queries)?, self.offset()?);
+        let size = self
+            .optional("MaxDatapoints")?
+            .unwrap_or(DATAPOINTS_MAX)
+            .min(DATAPOINTS_MAX);
+        require(size > 0, || {
+            "The parameter MaxDatapoints must be greater than 0.".into()
+        })?;
+        let lines = plan
+            .run(&self.region.history, self.span_s(plan.period_s)?)
+            .await?;
+        Ok(page(
+            lines,
+            offset..offset + size,
+            self.body["ScanBy"] == "TimestampAscending",
+        ))
+    }
+}
+
+/// Points are counted through all lines.
+fn page(lines: Vec<(&str, Line)>, wanted: Range<usize>, is_ascending: bool) -> Value {
+    let (mut results, mut counted) = (Vec::new(), 0);
+    for (id, line) in lines {
+        let mut points = Vec::from_iter(
+            line.points
+                .into_iter()
+                .map(|(at_s, value)| (at_s as f64, value)),
+        );
+        if !is_ascending {
+            points.reverse();
+        }
+        let shown = (counted..)
+            .zip(&points)
+            .filter(|(number, _)| wanted.contains(number));
+        let (times, values): (Vec<f64>, Vec<f64>) = shown.map(|(_, point)| *point).unzip();
+        counted += points.len();
+        let status = if counted > wanted.end && !points.is_empty() {
+            "PartialData"
+        } else {
+            "Complete"
+        };
+        if !times.is_empty() || wanted.start == 0 {
+            results.push(json!({ "Id": id, "Label": line.label, "Timestamps": times, "Values": values, "StatusCode": status }));
+        }
+    }
+    let mut answer = json!({ "MetricDataResults": results, "Messages": [] });
+    if counted > wanted.end {
+        answer["NextToken"] = json!(wanted.end.to_string());
+    }
+    answer
+}

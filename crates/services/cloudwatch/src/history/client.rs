@@ -1,0 +1,158 @@
+//! The history as any process reaches it. Writes and reads go to all voters and wait for most, so a read sees every write.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+
+use quorate_base::UnixMillis;
+use quorate_metrics::{Batch, Metric, Recorder, Summary};
+use quorate_region::NodeInfo;
+use quorate_region::transport::Caller;
+
+use crate::history::keeper::{CALL_TIMEOUT, NEWEST, READ, WRITE};
+use crate::refusal::Refusal;
+
+/// The history of one region.
+pub struct History {
+    /// Its samples are sent by [`History::send_samples`].
+    pub recorder: Recorder,
+    /// Users' samples. The lock makes each answer of the voters one caller's.
+    users: Mutex<Recorder>,
+    voters: Vec<NodeInfo>,
+    caller: Arc<Caller>,
+}
+
+impl History {
+    /// The history on these voters.
+    #[must_use]
+    pub fn new(recorder: Recorder, voters: Vec<NodeInfo>, caller: Arc<Caller>) -> Arc<History> {
+        Arc::new(History {
+            recorder,
+            users: Mutex::default(),
+            voters,
+            caller,
+        })
+    }
+
+    /// Seconds after the end of a period by which its samples are stored, unless something is wrong.
+    #[must_use]
+    pub fn delay_s(&self) -> u64 {
+        2 + self.recorder.minute_s() / 20
+    }
+
+    /// Sends the recorder's samples until the future is dropped.
+    pub async fn send_samples(self: Arc<Self>) {
+        let mut has_failed = false;
+        loop {
+            tokio::time::sleep(Duration::from_secs(self.delay_s()) / 3).await;
+            let sent = self.send(&self.recorder).await;
+            if let (Err(error), false) = (&sent, has_failed) {
+                tracing::warn!(%error, "metrics wait in memory");
+            }
+            has_failed = sent.is_err();
+        }
+    }
+
+    /// Returns the metrics that were refused.
+    async fn send(&self, recorder: &Recorder) -> Result<BTreeSet<Metric>, Refusal> {
+        let batch = Arc::new(recorder.unstored());
+        if batch.0.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let refused: Vec<BTreeSet<Metric>> = self.ask(WRITE, batch.clone()).await?;
+        recorder.note_stored(&batch, UnixMillis::now().seconds());
+        Ok(refused.into_iter().flatten().collect())
+    }
+
+    /// Stores a user's samples, each with its unit and the start of its period.
+    pub(crate) async fn put(
+        &self,
+        samples: Vec<(Metric, &'static str, u64, Summary)>,
+    ) -> Result<(), Refusal> {
+        let mut held = self.users.lock().await;
+        // After a failure the client sends its samples again, so this recorder must not.
+        let recorder = std::mem::take(&mut *held);
+        for (metric, unit, at_s, summary) in samples {
+            recorder.add(metric, unit, at_s, &summary);
+        }
+        if let Some(metric) = self.send(&recorder).await?.first() {
+            return Err(Refusal::Quota(format!(
+                "The metric {} was not stored: the region has too many metrics, or too many points in that hour.",
+                metric.name
+            )));
+        }
+        *held = recorder;
+        Ok(())
+    }
+
+    pub(crate) async fn read(
+        &self,
+        metrics: BTreeSet<Metric>,
+        span_s: Range<u64>,
+    ) -> Result<Batch, Refusal> {
+        let mut all = Batch::default();
+        for answer in self
+            .ask::<_, Option<Batch>>(READ, Arc::new((metrics, span_s)))
+            .await?
+        {
+            all.merge(answer.ok_or_else(|| {
+                Refusal::InvalidCombination(
+                    "The query covers too many stored points. Ask for a shorter time.".into(),
+                )
+            })?);
+        }
+        Ok(all)
+    }
+
+    /// The newest period of each metric that has a point since `since_s`, in the namespaces that begin with `prefix`.
+    ///
+    /// # Errors
+    /// When most voters do not answer.
+    pub async fn newest(&self, prefix: &str, since_s: u64) -> Result<Batch, Refusal> {
+        let mut all = Batch::default();
+        self.ask(NEWEST, Arc::new((prefix.to_owned(), since_s)))
+            .await?
+            .into_iter()
+            .for_each(|answer| all.merge(answer));
+        all.0
+            .values_mut()
+            .for_each(|series| *series = series.newest());
+        Ok(all)
+    }
+
+    /// The answers of a majority. The other calls go on.
+    async fn ask<Q, A>(&self, method: &'static str, question: Arc<Q>) -> Result<Vec<A>, Refusal>
+    where
+        Q: Serialize + Send + Sync + 'static,
+        A: DeserializeOwned + Send + 'static,
+    {
+        let mut calls = JoinSet::new();
+        for voter in self.voters.iter().cloned() {
+            let (caller, question) = (self.caller.clone(), question.clone());
+            calls.spawn(async move {
+                caller
+                    .call(&voter.id, voter.address, method, &*question, CALL_TIMEOUT)
+                    .await
+            });
+        }
+        let (mut answers, mut why) = (Vec::new(), String::new());
+        while let Some(answer) = calls.join_next().await {
+            match answer {
+                Ok(Ok(answer)) => answers.push(answer),
+                Ok(Err(error)) => why = error.to_string(),
+                Err(error) => why = error.to_string(),
+            }
+            if answers.len() > self.voters.len() / 2 {
+                calls.detach_all();
+                return Ok(answers);
+            }
+        }
+        Err(Refusal::Unavailable(why))
+    }
+}

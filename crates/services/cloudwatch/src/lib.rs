@@ -1,0 +1,15 @@
+//! CloudWatch: the history of metrics, queries on it, and alarms (`docs/design/metrics.md`).
+//!
+//! Owns the voters' files of metrics, and alarms with their states. Must not know who measures.
+
+mod alarms;
+mod api;
+mod history;
+mod query;
+mod refusal;
+mod region;
+
+pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms};
+pub use api::CloudWatchService;
+pub use history::{History, Keeper};
+pub use region::{Notifier, WatchRegion};

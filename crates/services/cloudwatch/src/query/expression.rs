@@ -1,0 +1,153 @@
+//! The grammar of metric math. Pure.
+
+/// AWS's bound.
+const CHARS_MAX: usize = 2_048;
+const DEPTH_MAX: usize = 64;
+
+/// Operators from the loosest to the tightest. A longer one comes before its own prefix.
+const OPERATORS: [&[&str]; 6] = [
+    &["||", "OR"],
+    &["&&", "AND"],
+    &["==", "!=", "<=", ">=", "<", ">"],
+    &["+", "-"],
+    &["*", "/"],
+    &["^"],
+];
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Expression {
+    Number(f64),
+    /// A string, or a keyword such as `REPEAT`.
+    Text(String),
+    /// The result of another query.
+    Id(String),
+    List(Vec<Expression>),
+    Call(String, Vec<Expression>),
+    /// Operators of one level, from left to right. A long sum is no deep tree.
+    Chain(Box<Expression>, Vec<(&'static str, Expression)>),
+}
+
+impl Expression {
+    pub(super) fn parse(text: &str) -> Result<Expression, String> {
+        if text.chars().count() > CHARS_MAX {
+            return Err(format!("it has more than {CHARS_MAX} characters"));
+        }
+        if text.trim_start().starts_with("SELECT ") {
+            return Err("Metrics Insights is not offered, so use SEARCH".into());
+        }
+        let mut parser = Parser {
+            rest: text,
+            depth: 0,
+        };
+        let expression = parser.chain(0)?;
+        if parser.rest.trim().is_empty() {
+            Ok(expression)
+        } else {
+            Err(parser.unexpected())
+        }
+    }
+
+    /// This expression and all within it.
+    pub(super) fn parts(&self) -> Vec<&Expression> {
+        let inner: Vec<&Expression> = match self {
+            Expression::List(items) | Expression::Call(_, items) => items.iter().collect(),
+            Expression::Chain(first, rest) => rest
+                .iter()
+                .map(|(_, operand)| operand)
+                .chain([&**first])
+                .collect(),
+            _ => Vec::new(),
+        };
+        inner
+            .into_iter()
+            .flat_map(Expression::parts)
+            .chain([self])
+            .collect()
+    }
+}
+
+struct Parser<'a> {
+    rest: &'a str,
+    depth: usize,
+}
+
+impl Parser<'_> {
+    fn unexpected(&self) -> String {
+        format!("invalid syntax at '{:.20}'", self.rest.trim())
+    }
+
+    fn eat(&mut self, token: &str) -> bool {
+        self.rest = self.rest.trim_start();
+        self.rest
+            .strip_prefix(token)
+            .inspect(|rest| self.rest = rest)
+            .is_some()
+    }
+
+    fn chain(&mut self, level: usize) -> Result<Expression, String> {
+        let Some(operators) = OPERATORS.get(level) else {
+            self.depth += 1;
+            if self.depth > DEPTH_MAX {
+                return Err("it is nested too deeply".into());
+            }
+            return self.operand().inspect(|_| self.depth -= 1);
+        };
+        let (first, mut rest) = (self.chain(level + 1)?, Vec::new());
+        while let Some(operator) = operators.iter().find(|operator| self.eat(operator)) {
+            rest.push((*operator, self.chain(level + 1)?));
+        }
+        Ok(if rest.is_empty() {
+            first
+        } else {
+            Expression::Chain(first.into(), rest)
+        })
+    }
+
+    fn operand(&mut self) -> Result<Expression, String> {
+        if self.eat("-") {
+            return Ok(Expression::Chain(
+                Expression::Number(0.0).into(),
+                vec![("-", self.chain(OPERATORS.len() - 1)?)],
+            ));
+        }
+        if self.eat("(") {
+            let inner = self.chain(0)?;
+            return if self.eat(")") {
+                Ok(inner)
+            } else {
+                Err(self.unexpected())
+            };
+        }
+        if self.eat("[") {
+            return self.items("]").map(Expression::List);
+        }
+        if let Some(quote) = ["'", "\""].into_iter().find(|quote| self.eat(quote)) {
+            let (text, rest) = self.rest.split_once(quote).ok_or("a string does not end")?;
+            self.rest = rest;
+            return Ok(Expression::Text(text.into()));
+        }
+        let end = self
+            .rest
+            .find(|c: char| !c.is_ascii_alphanumeric() && !"_.".contains(c));
+        let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+        let unexpected = self.unexpected();
+        self.rest = rest;
+        match word.chars().next() {
+            Some('a'..='z') => Ok(Expression::Id(word.into())),
+            Some('A'..='Z') if self.eat("(") => Ok(Expression::Call(word.into(), self.items(")")?)),
+            Some('A'..='Z') => Ok(Expression::Text(word.into())),
+            _ => word.parse().map(Expression::Number).map_err(|_| unexpected),
+        }
+    }
+
+    fn items(&mut self, end: &str) -> Result<Vec<Expression>, String> {
+        let mut items = Vec::new();
+        while !self.eat(end) {
+            if !items.is_empty() && !self.eat(",") {
+                return Err(self.unexpected());
+            }
+            items.push(self.chain(0)?);
+        }
+        Ok(items)
+    }
+}

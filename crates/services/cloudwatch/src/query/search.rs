@@ -1,0 +1,145 @@
+//! The first argument of `SEARCH`, as in `{AWS/RDS,Role} MetricName="DBLoad" Role=("READER" OR "WRITER")`. Pure.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use quorate_metrics::Metric;
+
+const DEPTH_MAX: usize = 16;
+const SIGNS: &str = "{}(),=";
+
+#[derive(Debug, Clone)]
+pub(super) enum Search {
+    /// A namespace, and the names of all dimensions.
+    Schema(String, BTreeSet<String>),
+    /// A text in one property, or in any. In quotes it must be the whole value.
+    Term(Option<String>, String),
+    Not(Box<Search>),
+    All(Vec<Search>),
+    Any(Vec<Search>),
+}
+
+type Tokens<'a> = VecDeque<&'a str>;
+
+impl Search {
+    pub(super) fn parse(mut text: &str) -> Option<Search> {
+        let mut tokens = Tokens::new();
+        while let Some(first) = text.trim_start().chars().next() {
+            text = text.trim_start();
+            let end = match first {
+                '"' => text[1..].find('"')? + 2,
+                sign if SIGNS.contains(sign) => 1,
+                _ => text
+                    .find(|c: char| c.is_whitespace() || SIGNS.contains(c))
+                    .unwrap_or(text.len()),
+            };
+            tokens.push_back(&text[..end]);
+            text = &text[end..];
+        }
+        tokens.retain(|token| !matches!(*token, "," | "AND"));
+        tokens.push_back(")");
+        let mut all = Vec::new();
+        if tokens[0] == "{" {
+            let end = tokens.iter().position(|token| *token == "}")?;
+            let mut names = tokens
+                .drain(..=end)
+                .take(end)
+                .skip(1)
+                .map(|name| name.trim_matches('"').to_owned());
+            all.push(Search::Schema(names.next()?, names.collect()));
+        }
+        all.push(group(&mut tokens, None, 0)?);
+        tokens.is_empty().then_some(Search::All(all))
+    }
+
+    pub(super) fn admits(&self, metric: &Metric) -> bool {
+        match self {
+            Search::Schema(namespace, names) => {
+                *namespace == metric.of.namespace && metric.of.dimensions.keys().eq(names)
+            }
+            Search::Not(inner) => !inner.admits(metric),
+            Search::All(all) => all.iter().all(|inner| inner.admits(metric)),
+            Search::Any(any) => any.iter().any(|inner| inner.admits(metric)),
+            Search::Term(property, wanted) => {
+                let fits = |text: &str| match wanted.starts_with('"') {
+                    true => text == wanted.trim_matches('"'),
+                    false => text.to_lowercase().contains(&wanted.to_lowercase()),
+                };
+                let dimensions = metric
+                    .of
+                    .dimensions
+                    .iter()
+                    .map(|(name, value)| (name.as_str(), value));
+                let mut properties = dimensions.chain([
+                    ("Namespace", &metric.of.namespace),
+                    ("MetricName", &metric.name),
+                ]);
+                properties.any(|(name, value)| match property {
+                    Some(property) => property == name && fits(value),
+                    None => fits(value) || (fits(name) && metric.of.dimensions.contains_key(name)),
+                })
+            }
+        }
+    }
+}
+
+/// The terms up to a closing bracket.
+fn group(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Option<Search> {
+    let (mut any, mut all) = (Vec::new(), Vec::new());
+    loop {
+        if !matches!(*tokens.front()?, "OR" | ")") {
+            all.push(term(tokens, property, depth + 1)?);
+            continue;
+        }
+        any.push(Search::All(std::mem::take(&mut all)));
+        if tokens.pop_front() == Some(")") {
+            return Some(Search::Any(any));
+        }
+    }
+}
+
+fn term(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Option<Search> {
+    match tokens.pop_front().filter(|_| depth < DEPTH_MAX)? {
+        "(" => group(tokens, property, depth),
+        "NOT" => Some(Search::Not(term(tokens, property, depth + 1)?.into())),
+        sign if SIGNS.contains(sign) => None,
+        name if tokens.front() == Some(&"=") => {
+            tokens.pop_front();
+            term(tokens, Some(name.trim_matches('"')), depth + 1)
+        }
+        text => Some(Search::Term(property.map(str::to_owned), text.to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_metrics::Subject;
+
+    use super::*;
+
+    #[test]
+    fn searches_match_by_schema_and_terms() {
+        let metric = Subject::new("AWS/RDS")
+            .with("Role", "READER")
+            .metric("DBLoad");
+        for (text, expected) in [
+            (
+                r#"{"AWS/RDS","Role"} MetricName="DBLoad" "Role"=("x" OR "READER")"#,
+                Some(true),
+            ),
+            (r#"Namespace="AWS/RDS" "Role" load"#, Some(true)),
+            ("{AWS/RDS} load", Some(false)),
+            ("load AND NOT Role=read", Some(false)),
+            (r#"MetricName="Load""#, Some(false)),
+            ("{} a", None),
+            ("a=", None),
+            ("\"a", None),
+            (&"(".repeat(2_000), None),
+        ] {
+            assert_eq!(
+                Search::parse(text).map(|search| search.admits(&metric)),
+                expected,
+                "{text}"
+            );
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The statistics of a period.
+
+use quorate_metrics::Summary;
+
+use crate::refusal::Refusal;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Statistic {
+    SampleCount,
+    Sum,
+    Average,
+    Minimum,
+    Maximum,
+    Percentile(f64),
+}
+
+impl Statistic {
+    pub(crate) fn parse(name: &str) -> Result<Statistic, Refusal> {
+        let percent = name
+            .strip_prefix(['p', 'P'])
+            .and_then(|number| number.parse().ok());
+        Ok(match (name, percent) {
+            ("SampleCount", _) => Statistic::SampleCount,
+            ("Sum", _) => Statistic::Sum,
+            ("Average", _) => Statistic::Average,
+            ("Minimum", _) => Statistic::Minimum,
+            ("Maximum", _) => Statistic::Maximum,
+            (_, Some(percent @ 0.0..=100.0)) => Statistic::Percentile(percent),
+            _ => {
+                return Err(Refusal::InvalidValue(format!(
+                    "The statistic {name:.40} is not supported. Use SampleCount, Sum, Average, Minimum, Maximum, or p0 to p100."
+                )));
+            }
+        })
+    }
+
+    pub(super) fn name(self) -> String {
+        match self {
+            Statistic::Percentile(percent) => format!("p{percent}"),
+            named => format!("{named:?}"),
+        }
+    }
+
+    pub(crate) fn of(self, samples: &Summary) -> Option<f64> {
+        match self {
+            Statistic::SampleCount => Some(samples.count),
+            Statistic::Sum => Some(samples.sum),
+            Statistic::Average => Some(samples.sum / samples.count),
+            Statistic::Minimum => Some(samples.min),
+            Statistic::Maximum => Some(samples.max),
+            Statistic::Percentile(percent) => samples.percentile(percent),
+        }
+    }
+}

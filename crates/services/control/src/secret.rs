@@ -1,0 +1,42 @@
+//! Secrets that all nodes of a region share.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Catalog, CatalogError, Record, Txn, retry};
+
+/// A secret that is made once and never changes. Id in the catalog: its purpose.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct RegionSecret {
+    /// The secret.
+    pub text: String,
+}
+
+impl Record for RegionSecret {
+    const TABLE: &'static str = "region/secret";
+    const VERSION: u32 = 1;
+}
+
+impl RegionSecret {
+    /// The secret for a purpose. If the region has none yet, `fresh` becomes it.
+    ///
+    /// # Errors
+    /// As the catalog. A secret that the view has needs no quorum.
+    pub async fn agree(
+        catalog: &Catalog,
+        purpose: &str,
+        fresh: String,
+    ) -> Result<String, CatalogError> {
+        if let Some(known) = catalog.view().read::<RegionSecret>(purpose)? {
+            return Ok(known.record.text);
+        }
+        let fresh = RegionSecret { text: fresh };
+        retry(|| async {
+            if let Some(known) = catalog.read::<RegionSecret>(purpose).await? {
+                return Ok(known.record.text);
+            }
+            catalog.commit(Txn::new().insert(purpose, &fresh)).await?;
+            Ok(fresh.text.clone())
+        })
+        .await
+    }
+}

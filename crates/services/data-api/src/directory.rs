@@ -1,0 +1,51 @@
+//! The things that the Data API asks of other services.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+
+use quorate_wire::access::Need;
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::Call;
+
+use crate::refusal::Refusal;
+
+/// The protocol and the SQL of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    /// PostgreSQL.
+    Postgres,
+    /// MySQL and MariaDB.
+    Mysql,
+}
+
+/// The way to a cluster's writer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Writer {
+    /// The cluster's endpoint.
+    pub address: SocketAddr,
+    /// Its protocol.
+    pub dialect: Dialect,
+    /// The authority that has signed the engine's certificate, as PEM.
+    pub authority: Arc<str>,
+}
+
+/// Finds clusters and secrets in the region of a call.
+#[async_trait]
+pub trait Directory: Send + Sync {
+    /// The writer of the cluster with this ARN, if the cluster has the Data API.
+    async fn writer(&self, call: &Call, arn: &str) -> Result<Writer, Refusal>;
+
+    /// The rights to `action` on a cluster, and to the value of a secret.
+    async fn needs(
+        &self,
+        call: &Call,
+        action: String,
+        cluster: &str,
+        secret: &str,
+    ) -> Result<Vec<Need>, FrontDoorError>;
+
+    /// The current text of the secret with this ARN.
+    async fn secret(&self, call: &Call, arn: &str) -> Result<String, Refusal>;
+}

@@ -1,0 +1,21 @@
+//! The RDS Data API: SQL for Aurora over HTTP (`docs/data-api.md`). It is a client of a cluster's endpoint, and stores nothing.
+//!
+//! Invariants
+//! - Parameters are bound. No value becomes a part of a statement's text.
+//! - A statement that may have run gets no error that SDKs retry.
+//! - A transaction is one connection of one gateway, and ends with it.
+
+mod directory;
+mod mysql;
+mod placeholders;
+mod postgres;
+mod records;
+mod refusal;
+mod request;
+mod service;
+mod session;
+mod sessions;
+
+pub use directory::{Dialect, Directory, Writer};
+pub use refusal::Refusal;
+pub use service::DataService;

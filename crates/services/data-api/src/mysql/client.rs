@@ -1,0 +1,154 @@
+//! The connection, its statements and its errors.
+
+use async_trait::async_trait;
+use mysql_async::prelude::{Protocol, Queryable};
+use mysql_async::{Conn, DriverError, Error, OptsBuilder, QueryResult, SslOpts};
+
+use super::values::{cell, column, value};
+use crate::placeholders::Statement;
+use crate::records::Records;
+use crate::refusal::Refusal;
+use crate::request::Parameter;
+use crate::session::{ENGINE_IDLE_S, Login, READ_BYTES_MAX, Session, Step};
+
+const SYNTAX_ERROR: u16 = 1064;
+const DEADLOCK: u16 = 1213;
+const NOT_PREPARABLE: u16 = 1295;
+
+struct Mysql(Conn);
+
+async fn dial(login: &Login) -> Result<Conn, Refusal> {
+    let writer = &login.writer;
+    let tls = SslOpts::default()
+        .with_root_certs(vec![writer.authority.as_bytes().to_vec().into()])
+        .with_disable_built_in_roots(true);
+    let options = OptsBuilder::default()
+        .ip_or_hostname(writer.address.ip().to_string())
+        .tcp_port(writer.address.port())
+        .user(Some(&login.user))
+        .pass(Some(&login.password))
+        .db_name(login.database.as_ref())
+        .prefer_socket(false)
+        .client_found_rows(true)
+        .max_allowed_packet(Some(READ_BYTES_MAX))
+        // A parameter group may have switched autocommit off, and the reset would then undo an acknowledged write.
+        .setup(vec![format!(
+            "SET NAMES utf8mb4, autocommit = 1, wait_timeout = {ENGINE_IDLE_S}"
+        )])
+        .ssl_opts(tls);
+    Conn::new(options).await.map_err(|error| match error {
+        Error::Server(_) => refusal(error),
+        _ => Refusal::unreachable(&error),
+    })
+}
+
+pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> {
+    Ok(Box::new(Mysql(dial(login).await?)))
+}
+
+/// Clients read the code and the state from the end of the message.
+fn refusal(error: Error) -> Refusal {
+    match error {
+        Error::Server(error) => {
+            let message = format!(
+                "{}; Error code: {}; SQLState: {}",
+                error.message, error.code, error.state
+            );
+            // The engine has rolled back, and a later commit would report success for the rest.
+            if error.code == DEADLOCK {
+                Refusal::Ended(message)
+            } else {
+                Refusal::Database(message)
+            }
+        }
+        Error::Driver(DriverError::StmtParamsMismatch { .. }) => Refusal::positional(),
+        // The driver has no type for this.
+        other if other.to_string().contains("max_allowed_packet") => Refusal::too_large(),
+        other => Refusal::lost(&other),
+    }
+}
+
+/// The first result. A procedure may have more, and an error among them.
+async fn read(mut result: QueryResult<'_, 'static, impl Protocol>) -> Result<Records, Refusal> {
+    let mut records = Records::default();
+    records.columns = result.columns_ref().iter().map(column).collect();
+    if records.columns.is_empty() {
+        (records.updated, records.generated) = (result.affected_rows(), result.last_insert_id());
+    }
+    while let Some(row) = result.next().await.map_err(refusal)? {
+        let cells = row
+            .unwrap()
+            .into_iter()
+            .zip(&records.columns)
+            .map(cell)
+            .collect::<Result<_, _>>()?;
+        records.push(cells)?;
+    }
+    result.drop_result().await.map_err(refusal)?;
+    Ok(records)
+}
+
+impl Mysql {
+    async fn reset(&mut self) -> Result<(), Refusal> {
+        let is_reset = self.0.reset().await.map_err(refusal)?;
+        let database: Option<Option<String>> = self
+            .0
+            .query_first("SELECT DATABASE()")
+            .await
+            .map_err(refusal)?;
+        if is_reset && database.flatten().as_deref() == self.0.opts().db_name() {
+            return Ok(());
+        }
+        Err(Refusal::Ended(String::from("A reset does not undo USE.")))
+    }
+}
+
+#[async_trait]
+impl Session for Mysql {
+    async fn run(
+        &mut self,
+        statement: &Statement,
+        parameters: &[&Parameter],
+    ) -> Result<Records, Refusal> {
+        let sql = statement.text.as_str();
+        match self.0.prep(sql).await {
+            Ok(prepared) => {
+                let values: Vec<_> = parameters
+                    .iter()
+                    .enumerate()
+                    .map(|(at, it)| value(&it.value, prepared.params().get(at)))
+                    .collect();
+                read(self.0.exec_iter(prepared, values).await.map_err(refusal)?).await
+            }
+            // Such as CREATE TRIGGER. The engine has parsed it as one statement.
+            Err(Error::Server(error)) if error.code == NOT_PREPARABLE && parameters.is_empty() => {
+                read(self.0.query_iter(sql).await.map_err(refusal)?).await
+            }
+            Err(Error::Server(error))
+                if error.code == SYNTAX_ERROR
+                    && statement.goes_on
+                    && !sql.to_lowercase().contains("begin") =>
+            {
+                Err(Refusal::several_statements())
+            }
+            Err(error) => Err(refusal(error)),
+        }
+    }
+
+    async fn step(&mut self, step: Step) -> Result<(), Refusal> {
+        let sql = match step {
+            // Unlike BEGIN, it also covers the statements after an implicit commit.
+            Step::Begin => "SET autocommit = 0",
+            Step::Commit => "COMMIT",
+            Step::Rollback => "ROLLBACK",
+            Step::Ping => "DO 0",
+            Step::Reset => return self.reset().await,
+        };
+        self.0.query_drop(sql).await.map_err(refusal)
+    }
+
+    async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal> {
+        let kill = format!("KILL {}", self.0.id());
+        dial(login).await?.query_drop(kill).await.map_err(refusal)
+    }
+}

@@ -1,0 +1,114 @@
+//! MySQL's values, typed as its JDBC driver types them.
+
+use jiff::civil::Time;
+use mysql_async::Value;
+use mysql_async::consts::{ColumnFlags, ColumnType as T};
+
+use crate::records::{Cell, Column, Jdbc};
+use crate::refusal::Refusal;
+use crate::request::Given;
+
+const BINARY_CHARSET: u16 = 63;
+
+/// The engine converts strings by itself, so hints change nothing.
+pub(super) fn value(given: &Given, expected: Option<&mysql_async::Column>) -> Value {
+    // MySQL expects a DATETIME in `CAST(? AS TIME)`, and would read 01:02:03 as a date.
+    if let (Given::Text(text), Some(T::MYSQL_TYPE_DATETIME)) =
+        (given, expected.map(mysql_async::Column::column_type))
+        && let Ok(time) = Time::strptime("%H:%M:%S%.f", text)
+    {
+        return Value::Time(
+            false,
+            0,
+            time.hour() as u8,
+            time.minute() as u8,
+            time.second() as u8,
+            time.subsec_nanosecond() as u32 / 1_000,
+        );
+    }
+    match given {
+        Given::Null(_) => Value::NULL,
+        Given::Boolean(flag) => flag.into(),
+        Given::Long(long) => long.into(),
+        Given::Double(double) => double.into(),
+        Given::Text(text) => text.into(),
+        Given::Blob(bytes) => bytes.into(),
+    }
+}
+
+pub(super) fn column(column: &mysql_async::Column) -> Column {
+    let is_binary = column.character_set() == BINARY_CHARSET;
+    let (name, jdbc) = match column.column_type() {
+        T::MYSQL_TYPE_TINY | T::MYSQL_TYPE_BIT if column.column_length() == 1 => ("BIT", Jdbc::Bit),
+        T::MYSQL_TYPE_TINY => ("TINYINT", Jdbc::TinyInt),
+        T::MYSQL_TYPE_SHORT => ("SMALLINT", Jdbc::SmallInt),
+        T::MYSQL_TYPE_YEAR => ("YEAR", Jdbc::SmallInt),
+        T::MYSQL_TYPE_INT24 => ("MEDIUMINT", Jdbc::Integer),
+        T::MYSQL_TYPE_LONG => ("INT", Jdbc::Integer),
+        T::MYSQL_TYPE_LONGLONG => ("BIGINT", Jdbc::BigInt),
+        T::MYSQL_TYPE_FLOAT => ("FLOAT", Jdbc::Real),
+        T::MYSQL_TYPE_DOUBLE => ("DOUBLE", Jdbc::Double),
+        T::MYSQL_TYPE_NEWDECIMAL => ("DECIMAL", Jdbc::Decimal),
+        T::MYSQL_TYPE_DATE => ("DATE", Jdbc::Date),
+        T::MYSQL_TYPE_TIME => ("TIME", Jdbc::Time),
+        T::MYSQL_TYPE_DATETIME => ("DATETIME", Jdbc::Timestamp),
+        T::MYSQL_TYPE_TIMESTAMP => ("TIMESTAMP", Jdbc::Timestamp),
+        T::MYSQL_TYPE_JSON => ("JSON", Jdbc::VarChar),
+        T::MYSQL_TYPE_VAR_STRING if is_binary => ("VARBINARY", Jdbc::Binary),
+        T::MYSQL_TYPE_STRING if is_binary => ("BINARY", Jdbc::Binary),
+        _ if is_binary => ("BLOB", Jdbc::Binary),
+        T::MYSQL_TYPE_VAR_STRING => ("VARCHAR", Jdbc::VarChar),
+        T::MYSQL_TYPE_STRING => ("CHAR", Jdbc::Char),
+        _ => ("TEXT", Jdbc::VarChar),
+    };
+    let is_unsigned = name.ends_with("INT") && column.flags().contains(ColumnFlags::UNSIGNED_FLAG);
+    let (own, label) = (column.org_name_str(), column.name_str());
+    Column {
+        name: if own.is_empty() {
+            label.to_string()
+        } else {
+            own.into_owned()
+        },
+        label: label.into_owned(),
+        type_name: [name, if is_unsigned { " UNSIGNED" } else { "" }].concat(),
+        jdbc,
+        is_array: false,
+    }
+}
+
+pub(super) fn cell((value, column): (Value, &Column)) -> Result<Cell, Refusal> {
+    Ok(Cell::Text(match (value, column.jdbc) {
+        (Value::NULL, _) => return Ok(Cell::Null),
+        (Value::Bytes(bytes), Jdbc::Binary) => return Ok(Cell::Blob(bytes)),
+        (Value::Bytes(bytes), Jdbc::Bit) if bytes == [0] => String::from("0"),
+        (Value::Bytes(bytes), _) => String::from_utf8(bytes).map_err(|_| {
+            Refusal::Unsupported(format!("The column {} is not in UTF-8.", column.label))
+        })?,
+        (Value::Int(long), _) => long.to_string(),
+        (Value::UInt(long), _) => long.to_string(),
+        (Value::Float(float), _) => format!("{float:?}"),
+        (Value::Double(double), _) => format!("{double:?}"),
+        (Value::Date(year, month, day, ..), Jdbc::Date) => format!("{year:04}-{month:02}-{day:02}"),
+        (Value::Date(year, month, day, hours, minutes, seconds, micros), _) => {
+            format!(
+                "{year:04}-{month:02}-{day:02} {}",
+                time(hours.into(), minutes, seconds, micros)
+            )
+        }
+        (Value::Time(is_negative, days, hours, minutes, seconds, micros), _) => {
+            let sign = if is_negative { "-" } else { "" };
+            format!(
+                "{sign}{}",
+                time(days * 24 + u32::from(hours), minutes, seconds, micros)
+            )
+        }
+    }))
+}
+
+fn time(hours: u32, minutes: u8, seconds: u8, micros: u32) -> String {
+    let fraction = format!(".{micros:06}");
+    format!(
+        "{hours:02}:{minutes:02}:{seconds:02}{}",
+        fraction.trim_end_matches(['0', '.'])
+    )
+}

@@ -1,0 +1,152 @@
+//! Turns `:name` into the engine's own placeholders, outside of strings, quoted names and comments.
+
+use std::collections::HashMap;
+
+use crate::directory::Dialect;
+use crate::refusal::Refusal;
+use crate::request::Parameter;
+
+/// A statement in the engine's form.
+#[derive(Default)]
+pub(crate) struct Statement {
+    pub(crate) text: String,
+    /// The parameters' names, by position.
+    names: Vec<String>,
+    /// Whether anything follows a semicolon.
+    pub(crate) goes_on: bool,
+}
+
+impl Statement {
+    pub(crate) fn of(sql: &str, dialect: Dialect) -> Statement {
+        let (mut statement, mut numbers) = (Statement::default(), HashMap::new());
+        let (mut rest, mut before) = (sql, "");
+        while !rest.is_empty() {
+            let (token, after) = rest.split_at(token_length(rest, dialect));
+            // A colon right behind a word belongs to a slice of an array, or to a label.
+            let name = token
+                .strip_prefix(':')
+                .filter(|name| name.starts_with(is_word) && !before.ends_with(is_word));
+            match (name, dialect) {
+                (None, _) => statement.text.push_str(token),
+                (Some(name), Dialect::Mysql) => {
+                    statement.names.push(name.to_owned());
+                    statement.text.push('?');
+                }
+                (Some(name), Dialect::Postgres) => {
+                    let number = numbers.entry(name).or_insert_with(|| {
+                        statement.names.push(name.to_owned());
+                        statement.names.len()
+                    });
+                    statement.text.push_str(&format!("${number}"));
+                }
+            }
+            statement.goes_on |= token == ";" && !after.trim_start().is_empty();
+            (rest, before) = (after, token);
+        }
+        statement
+    }
+
+    /// The parameters by position.
+    pub(crate) fn bind<'p>(&self, given: &'p [Parameter]) -> Result<Vec<&'p Parameter>, Refusal> {
+        let by_name: HashMap<_, _> = given.iter().map(|it| (&it.name, it)).collect();
+        let find = |name| {
+            by_name
+                .get(name)
+                .copied()
+                .ok_or_else(|| Refusal::BadRequest(format!("Cannot find parameter: {name}")))
+        };
+        self.names.iter().map(find).collect()
+    }
+}
+
+fn is_word(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii()
+}
+
+/// Never 0. A token without its end takes the rest, and the engine reports that.
+fn token_length(text: &str, dialect: Dialect) -> usize {
+    let is_mysql = dialect == Dialect::Mysql;
+    let through = |from: usize, end: &str| {
+        text[from..]
+            .find(end)
+            .map_or(text.len(), |at| from + at + end.len())
+    };
+    let word = |from: usize| text.len() - text[from..].trim_start_matches(is_word).len();
+    match text.as_bytes() {
+        [b':', b':', ..] => 2,
+        [b':', ..] => word(1),
+        [b'\'' | b'"', ..] => quoted_length(text, is_mysql),
+        [b'`', ..] if is_mysql => through(1, "`"),
+        [b'#', ..] if is_mysql => through(1, "\n"),
+        [b'-', b'-', next, ..] if !is_mysql || next.is_ascii_whitespace() => through(2, "\n"),
+        [b'/', b'*', ..] if is_mysql => through(2, "*/"),
+        [b'/', b'*', ..] => nested_comment_length(text),
+        [b'e' | b'E', b'\'', ..] => 1 + quoted_length(&text[1..], true),
+        [b'$', ..] if !is_mysql && text[word(1)..].starts_with('$') => {
+            through(word(1) + 1, &text[..=word(1)])
+        }
+        _ => (text.len() - text.trim_start_matches(|c| is_word(c) || c == '$').len()).max(1),
+    }
+}
+
+fn quoted_length(text: &str, has_escapes: bool) -> usize {
+    let (bytes, mut at) = (text.as_bytes(), 1);
+    while let Some(&byte) = bytes.get(at) {
+        if byte == bytes[0] && bytes.get(at + 1) != Some(&byte) {
+            return at + 1;
+        }
+        at += 1 + usize::from(byte == bytes[0] || (has_escapes && byte == b'\\'));
+    }
+    text.len()
+}
+
+fn nested_comment_length(text: &str) -> usize {
+    let (mut depth, mut at) = (1, 2);
+    while depth > 0 && at < text.len() {
+        (depth, at) = match text.as_bytes()[at..] {
+            [b'/', b'*', ..] => (depth + 1, at + 2),
+            [b'*', b'/', ..] => (depth - 1, at + 2),
+            _ => (depth, at + 1),
+        };
+    }
+    at
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::prelude::*;
+
+    use super::*;
+    use Dialect::{Mysql, Postgres};
+
+    #[test]
+    fn only_names_outside_of_quotes_and_comments_are_parameters() {
+        for (dialect, kept) in [
+            (Postgres, r#"':x\' "a:x" E'a''\' :x' x::int a[1:2] a$b$"#),
+            (Postgres, "$$ :x $$ $é$ $$ :x $é$ /* /* */ :x */ -- :x\n"),
+            (Mysql, r#"'\' :x' " :x" ` :x` @a := 1 /* /* :x */ 1--"#),
+            (Mysql, "# :x\n-- :x\n"),
+        ] {
+            let (ending, names) = if dialect == Mysql {
+                ("?,?,?", "1 b 1")
+            } else {
+                ("$1,$2,$1", "1 b")
+            };
+            let statement = Statement::of(&format!("{kept}(:1,:b,:1)"), dialect);
+            assert_eq!(statement.text, format!("{kept}({ending})"));
+            assert_eq!(statement.names.join(" "), names);
+        }
+    }
+
+    #[test]
+    fn rubbish_without_parameters_passes_unchanged() {
+        let (mut chance, letters) = (StdRng::seed_from_u64(1), ":'\"`\\$/*-#\n eé;");
+        for dialect in [Mysql, Postgres].repeat(5_000) {
+            let sql: String = (0..9)
+                .flat_map(|_| letters.chars().choose(&mut chance))
+                .collect();
+            let statement = Statement::of(&sql, dialect);
+            assert_eq!(statement.text == sql, statement.names.is_empty(), "{sql}");
+        }
+    }
+}

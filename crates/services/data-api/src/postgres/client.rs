@@ -1,0 +1,201 @@
+//! The connection, its statements and its errors.
+
+use std::error::Error;
+use std::pin::pin;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures_util::TryStreamExt;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use tokio::io::Join;
+use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedWriteHalf;
+use tokio_postgres::config::SslMode;
+use tokio_postgres::error::{ErrorPosition, Severity, SqlState};
+use tokio_postgres::tls::MakeTlsConnect;
+use tokio_postgres::{Client, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use super::metered::{Meter, Metered};
+use super::values::{column, type_of};
+use crate::directory::Writer;
+use crate::placeholders::Statement;
+use crate::records::Records;
+use crate::refusal::Refusal;
+use crate::request::Parameter;
+use crate::session::{ENGINE_IDLE_S, Login, Session, Step};
+
+/// DISCARD ALL would also remove the driver's own statements. ROLLBACK alone would log a warning.
+const RESET: &str = "BEGIN; ROLLBACK; CLOSE ALL; SET SESSION AUTHORIZATION DEFAULT; RESET ALL; UNLISTEN *; \
+    SELECT pg_catalog.pg_advisory_unlock_all(); DISCARD TEMP; DISCARD SEQUENCES";
+
+type Socket = Join<Metered, OwnedWriteHalf>;
+type Tls = <MakeRustlsConnect as MakeTlsConnect<Socket>>::TlsConnect;
+
+struct Postgres {
+    client: Client,
+    meter: Meter,
+}
+
+async fn dial(
+    writer: &Writer,
+    meter: Meter,
+) -> Result<(Socket, Tls), Box<dyn Error + Send + Sync>> {
+    let mut roots = rustls::RootCertStore::empty();
+    for certificate in CertificateDer::pem_slice_iter(writer.authority.as_bytes()) {
+        roots.add(certificate?)?;
+    }
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
+        rustls::crypto::ring::default_provider(),
+    ))
+    .with_safe_default_protocol_versions()?
+    .with_root_certificates(roots)
+    .with_no_client_auth();
+    let tls = MakeTlsConnect::<Socket>::make_tls_connect(
+        &mut MakeRustlsConnect::new(tls),
+        &writer.address.ip().to_string(),
+    )?;
+    let socket = TcpStream::connect(writer.address).await?;
+    socket.set_nodelay(true)?;
+    let (from, to) = socket.into_split();
+    Ok((tokio::io::join(Metered(from, meter), to), tls))
+}
+
+pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> {
+    let (mut config, meter) = (Config::new(), Meter::default());
+    config
+        .user(&login.user)
+        .password(&login.password)
+        .dbname(login.database.as_deref().unwrap_or("postgres"))
+        .application_name("Data API")
+        .options(format!(
+            "-c idle_in_transaction_session_timeout={ENGINE_IDLE_S}s"
+        ))
+        .ssl_mode(SslMode::Require);
+    let (socket, tls) = dial(&login.writer, meter.clone())
+        .await
+        .map_err(|error| Refusal::unreachable(&*error))?;
+    let (client, connection) =
+        config
+            .connect_raw(socket, tls)
+            .await
+            .map_err(|error| match error.code() {
+                Some(code) if *code != SqlState::CANNOT_CONNECT_NOW => refusal(&error),
+                _ => Refusal::unreachable(&error),
+            })?;
+    tokio::spawn(async move {
+        if let Err(error) = connection.await {
+            tracing::debug!(%error, "a session of the Data API has ended");
+        }
+    });
+    Ok(Box::new(Postgres { client, meter }))
+}
+
+/// Clients read the position and the state from the end of the message.
+fn refusal(error: &tokio_postgres::Error) -> Refusal {
+    let Some(error) = error.as_db_error() else {
+        return Refusal::lost(error);
+    };
+    if error.routine() == Some("exec_parse_message") && *error.code() == SqlState::SYNTAX_ERROR {
+        return Refusal::several_statements();
+    }
+    let mut parts = vec![format!("{}: {}", error.severity(), error.message())];
+    parts.extend(error.hint().map(|hint| format!("Hint: {hint}")));
+    if let Some(ErrorPosition::Original(at)) = error.position() {
+        parts.push(format!("Position: {at}"));
+    }
+    parts.push(format!("SQLState: {}", error.code().code()));
+    match error.parsed_severity() {
+        Some(Severity::Error) => Refusal::Database(parts.join("; ")),
+        _ => Refusal::Ended(parts.join("; ")),
+    }
+}
+
+/// The driver gives a count of rows, but not the command that it belongs to.
+fn is_write(sql: &str) -> bool {
+    sql.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .any(|word| word.eq_ignore_ascii_case("returning"))
+}
+
+#[async_trait]
+impl Session for Postgres {
+    async fn run(
+        &mut self,
+        statement: &Statement,
+        parameters: &[&Parameter],
+    ) -> Result<Records, Refusal> {
+        self.meter.restart();
+        let failed = |error| {
+            if self.meter.is_exceeded() {
+                Refusal::too_large()
+            } else {
+                refusal(&error)
+            }
+        };
+        let types: Vec<_> = parameters.iter().copied().map(type_of).collect();
+        let prepared = self
+            .client
+            .prepare_typed(&statement.text, &types)
+            .await
+            .map_err(failed)?;
+        if prepared.params().len() != parameters.len() {
+            return Err(Refusal::positional());
+        }
+        let mut records = Records::default();
+        records.columns = prepared
+            .columns()
+            .iter()
+            .map(column)
+            .collect::<Result<_, _>>()?;
+        let values: Vec<_> = parameters
+            .iter()
+            .map(|parameter| &parameter.value)
+            .collect();
+        let mut rows = pin!(
+            self.client
+                .query_raw(&prepared, values)
+                .await
+                .map_err(failed)?
+        );
+        while let Some(row) = rows.try_next().await.map_err(failed)? {
+            let cells: Result<_, _> = (0..row.len()).map(|at| row.try_get(at)).collect();
+            records.push(cells.map_err(|error| {
+                Refusal::Unsupported(format!(
+                    "The result cannot be returned: {}.",
+                    error.source().unwrap_or(&error)
+                ))
+            })?)?;
+        }
+        if records.columns.is_empty() || is_write(&statement.text) {
+            records.updated = rows.rows_affected().unwrap_or(0);
+        }
+        Ok(records)
+    }
+
+    async fn step(&mut self, step: Step) -> Result<(), Refusal> {
+        let sql = match step {
+            Step::Begin => "BEGIN",
+            // After an error, COMMIT alone rolls back and reports success.
+            Step::Commit => "SELECT; COMMIT",
+            Step::Rollback => "ROLLBACK",
+            Step::Ping => "",
+            Step::Reset => RESET,
+        };
+        self.client
+            .batch_execute(sql)
+            .await
+            .map_err(|error| refusal(&error))
+    }
+
+    async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal> {
+        let (socket, tls) = dial(&login.writer, Meter::default())
+            .await
+            .map_err(|error| Refusal::unreachable(&*error))?;
+        self.client
+            .cancel_token()
+            .cancel_query_raw(socket, tls)
+            .await
+            .map_err(|error| refusal(&error))
+    }
+}

@@ -1,0 +1,46 @@
+//! A socket that counts the bytes it reads. The driver would take in a row of a gigabyte.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll};
+
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::net::tcp::OwnedReadHalf;
+
+use crate::session::READ_BYTES_MAX;
+
+/// Bytes that were read for the present statement.
+#[derive(Clone, Default)]
+pub(super) struct Meter(Arc<AtomicUsize>);
+
+impl Meter {
+    pub(super) fn restart(&self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.0.load(Ordering::Relaxed) > READ_BYTES_MAX
+    }
+}
+
+pub(super) struct Metered(pub(super) OwnedReadHalf, pub(super) Meter);
+
+impl AsyncRead for Metered {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let (Metered(socket, meter), room) = (self.get_mut(), buffer.remaining());
+        if meter.is_exceeded() {
+            return Poll::Ready(Err(io::Error::other("the result is too large")));
+        }
+        let polled = Pin::new(socket).poll_read(context, buffer);
+        meter
+            .0
+            .fetch_add(room - buffer.remaining(), Ordering::Relaxed);
+        polled
+    }
+}

@@ -1,0 +1,7 @@
+//! Sessions with PostgreSQL.
+
+mod client;
+mod metered;
+mod values;
+
+pub(crate) use client::connect;

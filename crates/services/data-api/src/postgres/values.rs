@@ -1,0 +1,245 @@
+//! The types of parameters, and results from PostgreSQL's binary format, which is the only one that the driver asks for.
+
+use std::error::Error;
+use std::net::IpAddr;
+
+use bytes::{Buf, BytesMut};
+use jiff::SignedDuration;
+use jiff::civil::{DateTime, date};
+use postgres_protocol::types::{Range, RangeBound, range_from_sql};
+use tokio_postgres::types::{Format, FromSql, IsNull, Kind, ToSql, Type, to_sql_checked};
+
+use crate::records::{Cell, Column, Jdbc};
+use crate::refusal::Refusal;
+use crate::request::{Given, Hint, Parameter};
+
+type Coded<T> = Result<T, Box<dyn Error + Send + Sync>>;
+
+const DAY_MICROS: i64 = 86_400_000_000;
+
+/// As at AWS, a string without a hint is text, and needs a cast to become anything else.
+pub(super) fn type_of(parameter: &Parameter) -> Type {
+    match (&parameter.value, parameter.type_hint) {
+        (Given::Boolean(_), _) => Type::BOOL,
+        (Given::Long(_), _) => Type::INT8,
+        (Given::Double(_), _) => Type::FLOAT8,
+        (Given::Blob(_), _) => Type::BYTEA,
+        (Given::Null(_), None) => Type::UNKNOWN,
+        (Given::Text(_), None) => Type::TEXT,
+        (_, Some(Hint::Date)) => Type::DATE,
+        (_, Some(Hint::Decimal)) => Type::NUMERIC,
+        (_, Some(Hint::Json)) => Type::JSONB,
+        (_, Some(Hint::Time)) => Type::TIME,
+        (_, Some(Hint::Timestamp)) => Type::TIMESTAMP,
+        (_, Some(Hint::Uuid)) => Type::UUID,
+    }
+}
+
+impl ToSql for Given {
+    fn to_sql(&self, of: &Type, out: &mut BytesMut) -> Coded<IsNull> {
+        match self {
+            Given::Null(_) => Ok(IsNull::Yes),
+            Given::Boolean(flag) => flag.to_sql(of, out),
+            Given::Long(long) => long.to_sql(of, out),
+            Given::Double(double) => double.to_sql(of, out),
+            Given::Text(text) => text.to_sql(of, out),
+            Given::Blob(bytes) => bytes.to_sql(of, out),
+        }
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    fn encode_format(&self, _: &Type) -> Format {
+        if matches!(self, Given::Text(_)) {
+            Format::Text
+        } else {
+            Format::Binary
+        }
+    }
+
+    to_sql_checked!();
+}
+
+pub(super) fn column(column: &tokio_postgres::Column) -> Result<Column, Refusal> {
+    let (name, of) = (column.name(), column.type_());
+    Ok(Column {
+        name: name.to_owned(),
+        label: name.to_owned(),
+        type_name: of.name().to_owned(),
+        jdbc: jdbc(of).ok_or_else(|| Refusal::unsupported_type(of.name()))?,
+        is_array: matches!(of.kind(), Kind::Array(_)),
+    })
+}
+
+fn jdbc(of: &Type) -> Option<Jdbc> {
+    Some(match (of.kind(), of.name()) {
+        (Kind::Array(inner) | Kind::Domain(inner), _) => return jdbc(inner),
+        (Kind::Range(inner), _) => return jdbc(inner).and(Some(Jdbc::Other)),
+        (Kind::Composite(_), _) => return None,
+        (Kind::Enum(_), _) | (_, "text" | "varchar" | "name" | "citext") => Jdbc::VarChar,
+        (_, "bpchar" | "char") => Jdbc::Char,
+        (_, "bool") => Jdbc::Bit,
+        (_, "int2") => Jdbc::SmallInt,
+        (_, "int4") => Jdbc::Integer,
+        (_, "int8" | "oid") => Jdbc::BigInt,
+        (_, "float4") => Jdbc::Real,
+        (_, "float8") => Jdbc::Double,
+        (_, "numeric") => Jdbc::Numeric,
+        (_, "bytea") => Jdbc::Binary,
+        (_, "date") => Jdbc::Date,
+        (_, "time") => Jdbc::Time,
+        (_, "timestamp" | "timestamptz") => Jdbc::Timestamp,
+        (
+            _,
+            "cidr" | "inet" | "json" | "jsonb" | "pg_node_tree" | "xml" | "uuid" | "vector"
+            | "void",
+        ) => Jdbc::Other,
+        _ => return None,
+    })
+}
+
+impl FromSql<'_> for Cell {
+    fn from_sql(of: &Type, raw: &[u8]) -> Coded<Cell> {
+        Ok(match of.kind() {
+            Kind::Array(_) => Cell::Array(Vec::from_sql(of, raw)?),
+            Kind::Domain(inner) => Cell::from_sql(inner, raw)?,
+            Kind::Range(inner) => Cell::Text(range(inner, raw)?),
+            Kind::Enum(_) => Cell::Text(text("text", raw)?),
+            _ if *of == Type::BYTEA => Cell::Blob(raw.to_vec()),
+            _ => Cell::Text(text(of.name(), raw)?),
+        })
+    }
+
+    fn from_sql_null(_: &Type) -> Coded<Cell> {
+        Ok(Cell::Null)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+}
+
+fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
+    Ok(match of {
+        "bool" => raw.try_get_u8()?.to_string(),
+        "int2" => raw.try_get_i16()?.to_string(),
+        "int4" => raw.try_get_i32()?.to_string(),
+        "int8" => raw.try_get_i64()?.to_string(),
+        "oid" => raw.try_get_u32()?.to_string(),
+        "float4" => format!("{:?}", raw.try_get_f32()?),
+        "float8" => format!("{:?}", raw.try_get_f64()?),
+        "numeric" => numeric(raw)?,
+        "date" => moment(
+            i64::from(raw.try_get_i32()?).saturating_mul(DAY_MICROS),
+            "%F",
+        )?,
+        "time" if raw == DAY_MICROS.to_be_bytes() => String::from("24:00:00"),
+        "time" => moment(raw.try_get_i64()?, "%T%.f")?,
+        "timestamp" | "timestamptz" => moment(raw.try_get_i64()?, "%F %T%.f")?,
+        "uuid" => {
+            let digits = format!("{:032x}", raw.try_get_u128()?);
+            [0..8, 8..12, 12..16, 16..20, 20..32]
+                .map(|part| &digits[part])
+                .join("-")
+        }
+        "inet" | "cidr" => {
+            let (address, bits) = (IpAddr::from_sql(&Type::INET, raw)?, raw[1]);
+            let is_host = of == "inet" && bits == if address.is_ipv4() { 32 } else { 128 };
+            if is_host {
+                address.to_string()
+            } else {
+                format!("{address}/{bits}")
+            }
+        }
+        "vector" => {
+            let parts = raw
+                .chunks_exact(4)
+                .skip(1)
+                .map(|mut part| part.get_f32().to_string());
+            format!("[{}]", crate::records::joined(parts))
+        }
+        // A byte with the format's version comes first.
+        "jsonb" => text("json", raw.get(1..).unwrap_or_default())?,
+        "char" if raw == [0] => String::new(),
+        _ => str::from_utf8(raw)?.to_owned(),
+    })
+}
+
+/// As PostgreSQL prints it in UTC.
+fn range(of: &Type, raw: &[u8]) -> Coded<String> {
+    let Range::Nonempty(lower, upper) = range_from_sql(raw)? else {
+        return Ok(String::from("empty"));
+    };
+    let shown = |bound: &RangeBound<Option<&[u8]>>| -> Coded<String> {
+        let (RangeBound::Inclusive(Some(raw)) | RangeBound::Exclusive(Some(raw))) = bound else {
+            return Ok(String::new());
+        };
+        let Cell::Text(value) = Cell::from_sql(of, raw)? else {
+            return Err("cast this range to text".into());
+        };
+        if !value.is_empty() && !value.contains([' ', ',', '"', '\\', '(', ')', '[', ']']) {
+            return Ok(value);
+        }
+        let zone = if *of == Type::TIMESTAMPTZ { "+00" } else { "" };
+        Ok(format!(
+            "\"{}{zone}\"",
+            value.replace('\\', "\\\\").replace('"', "\"\"")
+        ))
+    };
+    let open = if matches!(lower, RangeBound::Inclusive(_)) {
+        '['
+    } else {
+        '('
+    };
+    let close = if matches!(upper, RangeBound::Inclusive(_)) {
+        ']'
+    } else {
+        ')'
+    };
+    Ok(format!(
+        "{open}{},{}{close}",
+        shown(&lower)?,
+        shown(&upper)?
+    ))
+}
+
+fn moment(micros: i64, format: &str) -> Coded<String> {
+    const EPOCH: DateTime = date(2000, 1, 1).at(0, 0, 0, 0);
+    Ok(match micros {
+        i64::MAX => String::from("infinity"),
+        i64::MIN => String::from("-infinity"),
+        _ => EPOCH
+            .checked_add(SignedDuration::from_micros(micros))?
+            .strftime(format)
+            .to_string(),
+    })
+}
+
+/// Groups of four digits. `weight` is the position of the last group before the point.
+fn numeric(mut raw: &[u8]) -> Coded<String> {
+    let (_count, weight) = (raw.try_get_u16()?, i32::from(raw.try_get_i16()?));
+    let sign = match raw.try_get_u16()? {
+        0 => "",
+        0x4000 => "-",
+        0xd000 => return Ok(String::from("Infinity")),
+        0xf000 => return Ok(String::from("-Infinity")),
+        _ => return Ok(String::from("NaN")),
+    };
+    let scale = usize::from(raw.try_get_u16()?);
+    let group = |at: i32| {
+        let stored = usize::try_from(at)
+            .ok()
+            .and_then(|at| raw.chunks_exact(2).nth(at));
+        format!("{:04}", stored.map_or(0, |mut group| group.get_u16()))
+    };
+    let whole: String = (0..=weight).map(group).collect();
+    let fraction: String = (weight + 1..).take(scale.div_ceil(4)).map(group).collect();
+    let point = if scale == 0 { "" } else { "." };
+    Ok(format!(
+        "{sign}{:0>1}{point}{}",
+        whole.trim_start_matches('0'),
+        &fraction[..scale]
+    ))
+}

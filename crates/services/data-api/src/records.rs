@@ -1,0 +1,212 @@
+//! The result of a statement, and its form in an answer.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde_json::{Value, json};
+
+use crate::refusal::Refusal;
+use crate::request::{Format, NumberAs, Numbers, Request};
+
+const BYTES_MAX: usize = 1 << 20;
+const FORMATTED_BYTES_MAX: usize = 10_000_000;
+/// Each row and each value counts with this much more, so that empty ones are bounded too.
+const OVERHEAD_BYTES: usize = 4;
+
+/// The types of JDBC, with the numbers that `columnMetadata` has for them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Jdbc {
+    Bit = -7,
+    TinyInt = -6,
+    BigInt = -5,
+    Binary = -2,
+    Char = 1,
+    Numeric = 2,
+    Decimal = 3,
+    Integer = 4,
+    SmallInt = 5,
+    Real = 7,
+    Double = 8,
+    VarChar = 12,
+    Date = 91,
+    Time = 92,
+    Timestamp = 93,
+    Other = 1111,
+    Array = 2003,
+}
+
+pub(crate) struct Column {
+    pub(crate) name: String,
+    pub(crate) label: String,
+    pub(crate) type_name: String,
+    /// For an array, that of its elements.
+    pub(crate) jdbc: Jdbc,
+    pub(crate) is_array: bool,
+}
+
+/// A value. Its column says which kind of field it becomes.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Cell {
+    Null,
+    Text(String),
+    Blob(Vec<u8>),
+    Array(Vec<Cell>),
+}
+
+#[derive(Default)]
+pub(crate) struct Records {
+    pub(crate) columns: Vec<Column>,
+    pub(crate) updated: u64,
+    pub(crate) generated: Option<u64>,
+    rows: Vec<Vec<Cell>>,
+    bytes: usize,
+}
+
+impl Cell {
+    fn bytes(&self) -> usize {
+        OVERHEAD_BYTES
+            + match self {
+                Cell::Null => 0,
+                Cell::Text(text) => text.len(),
+                Cell::Blob(bytes) => bytes.len(),
+                Cell::Array(cells) => cells.iter().map(Cell::bytes).sum(),
+            }
+    }
+
+    /// The kind of its field, and its value.
+    fn typed(&self, jdbc: Jdbc, numbers: Numbers) -> (&'static str, Value) {
+        let text = match self {
+            Cell::Null => return ("null", Value::Null),
+            Cell::Blob(bytes) => return ("blob", BASE64_STANDARD.encode(bytes).into()),
+            Cell::Array(cells) => {
+                // An empty array has a kind too, and decimals in an array are all doubles.
+                let sample = if jdbc == Jdbc::Numeric { "0.5" } else { "0" };
+                let (kind, _) = Cell::Text(sample.into()).typed(jdbc, numbers);
+                return (
+                    kind,
+                    cells
+                        .iter()
+                        .map(|cell| cell.typed(jdbc, numbers).1)
+                        .collect(),
+                );
+            }
+            Cell::Text(text) => text,
+        };
+        let long = || text.parse::<i64>().ok().map(|long| ("long", long.into()));
+        let double = || {
+            text.parse::<f64>()
+                .ok()
+                .map(|double| ("double", double_value(double)))
+        };
+        let typed = match jdbc {
+            Jdbc::Bit => Some(("boolean", (text != "0").into())),
+            Jdbc::BigInt if numbers.long_return_type == Some(NumberAs::Text) => None,
+            Jdbc::TinyInt | Jdbc::SmallInt | Jdbc::Integer | Jdbc::BigInt => long(),
+            Jdbc::Real | Jdbc::Double => double(),
+            Jdbc::Numeric | Jdbc::Decimal
+                if numbers.decimal_return_type == Some(NumberAs::Number) =>
+            {
+                long().or_else(double)
+            }
+            _ => None,
+        };
+        typed.unwrap_or_else(|| ("string", text.as_str().into()))
+    }
+
+    fn field(&self, jdbc: Jdbc, numbers: Numbers) -> String {
+        let (kind, value) = self.typed(jdbc, numbers);
+        match self {
+            Cell::Null => String::from(r#"{"isNull":true}"#),
+            Cell::Array(_) => format!(r#"{{"arrayValue":{{"{kind}Values":{value}}}}}"#),
+            _ => format!(r#"{{"{kind}Value":{value}}}"#),
+        }
+    }
+}
+
+fn double_value(double: f64) -> Value {
+    if double.is_finite() {
+        return double.into();
+    }
+    double.to_string().replace("inf", "Infinity").into()
+}
+
+/// Answers are written as text: a tree of JSON values would take a hundred times the room of their records.
+pub(crate) fn joined(items: impl Iterator<Item = String>) -> String {
+    items.collect::<Vec<_>>().join(",")
+}
+
+impl Column {
+    fn metadata(&self) -> Value {
+        let (own, base) = if self.is_array {
+            (Jdbc::Array, self.jdbc as i32)
+        } else {
+            (self.jdbc, 0)
+        };
+        json!({ "name": self.name, "label": self.label, "typeName": self.type_name, "type": own as i32, "arrayBaseColumnType": base })
+    }
+}
+
+impl Records {
+    pub(crate) fn push(&mut self, row: Vec<Cell>) -> Result<(), Refusal> {
+        let bytes = OVERHEAD_BYTES + row.iter().map(Cell::bytes).sum::<usize>();
+        self.bytes += bytes;
+        self.rows.push(row);
+        if self.bytes > BYTES_MAX {
+            Err(Refusal::too_large())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// An item of a batch's answer.
+    pub(crate) fn update_result(&self) -> Value {
+        let ids = self.generated.iter().map(|id| json!({ "longValue": id }));
+        json!({ "generatedFields": ids.collect::<Value>() })
+    }
+
+    /// The answer of `ExecuteStatement`.
+    pub(crate) fn answer(&self, request: &Request) -> Result<String, Refusal> {
+        let (numbers, updated) = (request.result_set_options, self.updated);
+        let mut members = if self.columns.is_empty() {
+            self.update_result()
+        } else if request.format_records_as == Some(Format::Json) {
+            json!({ "formattedRecords": self.formatted(numbers)? })
+        } else {
+            let records = joined(self.rows.iter().map(|row| {
+                let fields = row
+                    .iter()
+                    .zip(&self.columns)
+                    .map(|(cell, column)| cell.field(column.jdbc, numbers));
+                format!("[{}]", joined(fields))
+            }));
+            let columns: Value = self.columns.iter().map(Column::metadata).collect();
+            let metadata = if request.include_result_metadata {
+                format!(r#","columnMetadata":{columns}"#)
+            } else {
+                String::new()
+            };
+            return Ok(format!(
+                r#"{{"records":[{records}],"numberOfRecordsUpdated":{updated}{metadata}}}"#
+            ));
+        };
+        members["numberOfRecordsUpdated"] = updated.into();
+        Ok(members.to_string())
+    }
+
+    fn formatted(&self, numbers: Numbers) -> Result<String, Refusal> {
+        let rows = joined(self.rows.iter().map(|row| {
+            let member = |(cell, column): (&Cell, &Column)| {
+                format!(
+                    "{}:{}",
+                    json!(column.label),
+                    cell.typed(column.jdbc, numbers).1
+                )
+            };
+            format!("{{{}}}", joined(row.iter().zip(&self.columns).map(member)))
+        }));
+        if rows.len() > FORMATTED_BYTES_MAX {
+            Err(Refusal::too_large())
+        } else {
+            Ok(format!("[{rows}]"))
+        }
+    }
+}

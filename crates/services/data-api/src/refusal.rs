@@ -1,0 +1,111 @@
+//! The errors of the Data API.
+
+use http::StatusCode;
+
+use quorate_wire::error::FrontDoorError;
+
+/// Why a call has failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Refusal {
+    /// The request cannot be read.
+    BadRequest(String),
+    /// It asks for something that the API does not do.
+    Invalid(String),
+    /// The cluster with this ARN does not exist, or has the API switched off.
+    NotEnabled(String),
+    /// The cluster has no DB instance.
+    NoInstance,
+    /// Nothing has reached the writer. SDKs try again.
+    Unavailable(String),
+    /// The secret cannot be read.
+    NoSecret(String),
+    /// The secret has no login.
+    InvalidSecret,
+    /// No transaction has this id.
+    NoTransaction(String),
+    /// The engine has refused the statement.
+    Database(String),
+    /// The statement has failed, and its transaction is over.
+    Ended(String),
+    /// The statement took too long.
+    Timeout,
+    /// The result is too large, or has a type that the API lacks.
+    Unsupported(String),
+}
+
+impl Refusal {
+    pub(crate) fn lost(cause: &dyn std::fmt::Display) -> Refusal {
+        Refusal::Ended(format!(
+            "The connection to the writer was lost ({cause}). A commit that was under way may or may not have happened."
+        ))
+    }
+
+    pub(crate) fn unreachable(error: &(dyn std::error::Error + 'static)) -> Refusal {
+        let cause = error.source().unwrap_or(error);
+        Refusal::Unavailable(format!("The cluster's writer cannot be reached: {cause}."))
+    }
+
+    pub(crate) fn positional() -> Refusal {
+        Refusal::BadRequest(String::from("Parameters need names, as in :id."))
+    }
+
+    pub(crate) fn several_statements() -> Refusal {
+        Refusal::Invalid(String::from("Multistatements aren't supported."))
+    }
+
+    pub(crate) fn unsupported_type(name: &str) -> Refusal {
+        Refusal::Unsupported(format!(
+            "The result contains the unsupported data type {}.",
+            name.to_uppercase()
+        ))
+    }
+
+    /// In AWS's words.
+    pub(crate) fn too_large() -> Refusal {
+        Refusal::Unsupported(String::from(
+            "Database returned more than the allowed response size limit",
+        ))
+    }
+}
+
+impl From<Refusal> for FrontDoorError {
+    fn from(refusal: Refusal) -> FrontDoorError {
+        let status = match refusal {
+            Refusal::NoInstance | Refusal::NoTransaction(_) => StatusCode::NOT_FOUND,
+            Refusal::Unavailable(_) => StatusCode::GATEWAY_TIMEOUT,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        let (code, message) = match refusal {
+            Refusal::BadRequest(why) => ("BadRequestException", why),
+            Refusal::Invalid(why) => ("ValidationException", why),
+            Refusal::NotEnabled(arn) => (
+                "HttpEndpointNotEnabledException",
+                format!(
+                    "HttpEndpoint is not enabled for resource {arn:.200}, or it is no Aurora cluster of this region."
+                ),
+            ),
+            Refusal::NoInstance => (
+                "DatabaseNotFoundException",
+                "The DB cluster has no DB instance.".into(),
+            ),
+            Refusal::Unavailable(why) => ("DatabaseUnavailableException", why),
+            Refusal::NoSecret(why) => ("SecretsErrorException", why),
+            Refusal::InvalidSecret => (
+                "InvalidSecretException",
+                "The secret must be a JSON object with a username and a password.".into(),
+            ),
+            Refusal::NoTransaction(id) => (
+                "TransactionNotFoundException",
+                format!("Transaction {id:.192} is not found"),
+            ),
+            Refusal::Database(why) | Refusal::Ended(why) => ("DatabaseErrorException", why),
+            Refusal::Timeout => ("StatementTimeoutException", "Request timed out".into()),
+            Refusal::Unsupported(why) => ("UnsupportedResultException", why),
+        };
+        FrontDoorError {
+            status,
+            code,
+            message,
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! The five operations.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use http::{HeaderValue, Method, Response};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use quorate_wire::access::{self, Depth, Effect, Needs};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::protocol::Protocol;
+use quorate_wire::service::{Answer, Call, Service};
+
+use crate::directory::Directory;
+use crate::placeholders::Statement;
+use crate::records::joined;
+use crate::refusal::Refusal;
+use crate::request::Request;
+use crate::session::{Login, Step};
+use crate::sessions::{Held, Sessions};
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(45);
+/// For a statement with `continueAfterTimeout`.
+const CONTINUED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Execute,
+    Batch,
+    Begin,
+    Commit,
+    Rollback,
+}
+
+fn name_of(path: &str) -> String {
+    path.replace("Execute", "ExecuteStatement")
+}
+
+impl Operation {
+    fn of(call: &Call) -> Option<Operation> {
+        let path = call
+            .target
+            .strip_prefix('/')
+            .filter(|_| call.method == Method::POST)?;
+        Some(match name_of(path).as_str() {
+            "ExecuteStatement" => Operation::Execute,
+            "BatchExecuteStatement" => Operation::Batch,
+            "BeginTransaction" => Operation::Begin,
+            "CommitTransaction" => Operation::Commit,
+            "RollbackTransaction" => Operation::Rollback,
+            _ => return None,
+        })
+    }
+
+    fn ends_transaction(self) -> bool {
+        matches!(self, Operation::Commit | Operation::Rollback)
+    }
+}
+
+/// The Data API of all regions that a gateway serves.
+pub struct DataService {
+    directory: Box<dyn Directory>,
+    sessions: Arc<Sessions>,
+}
+
+impl DataService {
+    /// Starts the task that ends idle sessions.
+    #[must_use]
+    pub fn start(directory: Box<dyn Directory>) -> DataService {
+        DataService {
+            directory,
+            sessions: Sessions::start(),
+        }
+    }
+
+    async fn answer(&self, call: &Call) -> Result<String, Refusal> {
+        let operation = Operation::of(call).ok_or_else(|| {
+            Refusal::BadRequest(format!(
+                "{} {:.64} is not offered.",
+                call.method, call.target
+            ))
+        })?;
+        let mut request = Request::read(&call.body)?;
+        let writer = self.directory.writer(call, &request.resource_arn).await?;
+        let is_new = operation == Operation::Begin
+            || (request.transaction_id.is_empty() && !operation.ends_transaction());
+        let held = if is_new {
+            let (user, password) =
+                credentials(&self.directory.secret(call, &request.secret_arn).await?)
+                    .ok_or(Refusal::InvalidSecret)?;
+            let database = Some(request.database.clone()).filter(|name| !name.is_empty());
+            self.sessions
+                .open(Login {
+                    writer,
+                    user,
+                    password,
+                    database,
+                })
+                .await?
+        } else {
+            self.sessions.resume(&request)?
+        };
+        if operation == Operation::Begin {
+            request.transaction_id = hex::encode(rand::random::<[u8; 32]>());
+        }
+        // A task of its own, because the statement may outlive the call.
+        let work = tokio::spawn(carry_out(self.sessions.clone(), held, operation, request));
+        let done = timeout(CALL_TIMEOUT + Duration::from_secs(2), work).await;
+        done.map_err(|_| Refusal::Timeout)?
+            .map_err(|error| Refusal::lost(&error))?
+    }
+}
+
+fn credentials(secret: &str) -> Option<(String, String)> {
+    let members: Value = serde_json::from_str(secret).ok()?;
+    let text = |name: &str| Some(members.get(name)?.as_str()?.to_owned());
+    text("username").zip(text("password"))
+}
+
+/// Runs the operation, and then keeps or ends its session.
+async fn carry_out(
+    sessions: Arc<Sessions>,
+    mut held: Held,
+    operation: Operation,
+    request: Request,
+) -> Result<String, Refusal> {
+    let within = if request.continue_after_timeout {
+        CONTINUED_TIMEOUT
+    } else {
+        CALL_TIMEOUT
+    };
+    let answer = timeout(within, run(&mut held, operation, &request))
+        .await
+        .unwrap_or(Err(Refusal::Timeout));
+    let id = &request.transaction_id;
+    if !id.is_empty()
+        && !operation.ends_transaction()
+        && !matches!(answer, Err(Refusal::Ended(_) | Refusal::Timeout))
+    {
+        sessions.suspend(id, &request, held);
+        return answer;
+    }
+    sessions.forget(id);
+    match answer {
+        Ok(_) => sessions.release(held).await,
+        Err(Refusal::Timeout | Refusal::Unsupported(_)) => held.abort().await,
+        Err(_) => drop(held),
+    }
+    answer
+}
+
+async fn run(held: &mut Held, operation: Operation, request: &Request) -> Result<String, Refusal> {
+    let statement = Statement::of(&request.sql, held.login.writer.dialect);
+    let (step, answer) = match operation {
+        Operation::Execute => {
+            let parameters = statement.bind(&request.parameters)?;
+            return held
+                .session
+                .run(&statement, &parameters)
+                .await?
+                .answer(request);
+        }
+        Operation::Batch => return run_batch(held, &statement, request).await,
+        Operation::Begin => (
+            Step::Begin,
+            json!({ "transactionId": request.transaction_id }),
+        ),
+        Operation::Commit => (
+            Step::Commit,
+            json!({ "transactionStatus": "Transaction Committed" }),
+        ),
+        Operation::Rollback => (
+            Step::Rollback,
+            json!({ "transactionStatus": "Rollback Complete" }),
+        ),
+    };
+    held.session.step(step).await?;
+    Ok(answer.to_string())
+}
+
+/// Outside a transaction a batch is one of its own, because its error could not say which sets have been applied.
+async fn run_batch(
+    held: &mut Held,
+    statement: &Statement,
+    request: &Request,
+) -> Result<String, Refusal> {
+    let (session, is_alone) = (&mut held.session, request.transaction_id.is_empty());
+    if is_alone {
+        session.step(Step::Begin).await?;
+    }
+    let mut results = Vec::new();
+    for set in &request.parameter_sets {
+        results.push(
+            session
+                .run(statement, &statement.bind(set)?)
+                .await?
+                .update_result()
+                .to_string(),
+        );
+    }
+    if is_alone {
+        session.step(Step::Commit).await?;
+    }
+    Ok(format!(
+        r#"{{"updateResults":[{}]}}"#,
+        joined(results.into_iter())
+    ))
+}
+
+impl Service for DataService {
+    fn signing_name(&self) -> &'static str {
+        "rds-data"
+    }
+
+    fn operation(&self, call: &Call) -> Option<access::Operation> {
+        Operation::of(call)
+            .map(|_| access::Operation::new(&name_of(&call.target[1..]), Effect::DataChange))
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
+        Box::pin(async {
+            let Some(operation) = self.operation(call) else {
+                return Ok(Vec::new());
+            };
+            let (request, action) = (
+                Request::read(&call.body)?,
+                format!("rds-data:{}", operation.name),
+            );
+            self.directory
+                .needs(call, action, &request.resource_arn, &request.secret_arn)
+                .await
+        })
+    }
+
+    fn call(&self, call: Call) -> Answer<'_> {
+        Box::pin(async move {
+            let mut response = match self.answer(&call).await {
+                Ok(members) => Response::new(members.into()),
+                Err(refusal) => self.refuse(&call.request_id, &refusal.into()),
+            };
+            response
+                .headers_mut()
+                .insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            response
+        })
+    }
+
+    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+        Protocol::Json.error(request_id, error)
+    }
+}

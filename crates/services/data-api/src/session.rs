@@ -1,0 +1,52 @@
+//! One connection to a writer, whatever its engine.
+
+use async_trait::async_trait;
+
+use crate::directory::Writer;
+use crate::placeholders::Statement;
+use crate::records::Records;
+use crate::refusal::Refusal;
+use crate::request::Parameter;
+
+/// A transaction is rolled back after this long without a call.
+pub(crate) const IDLE_S: u64 = 180;
+/// The engine does the same a little later, because the gateway's host may have lost its power.
+pub(crate) const ENGINE_IDLE_S: u64 = IDLE_S + 10;
+/// Drivers hold a whole row in memory. They read no more than this.
+pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
+
+/// Sessions with equal logins can stand in for each other.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Login {
+    pub(crate) writer: Writer,
+    pub(crate) user: String,
+    pub(crate) password: String,
+    pub(crate) database: Option<String>,
+}
+
+/// A step that returns no rows.
+#[derive(Clone, Copy)]
+pub(crate) enum Step {
+    Begin,
+    /// It fails if the transaction was not committed.
+    Commit,
+    Rollback,
+    /// Shows that the writer still answers.
+    Ping,
+    /// Forgets all that a client has left in the session.
+    Reset,
+}
+
+#[async_trait]
+pub(crate) trait Session: Send {
+    async fn run(
+        &mut self,
+        statement: &Statement,
+        parameters: &[&Parameter],
+    ) -> Result<Records, Refusal>;
+
+    async fn step(&mut self, step: Step) -> Result<(), Refusal>;
+
+    /// Ends the session, and the statement that it may still run.
+    async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal>;
+}

@@ -1,0 +1,172 @@
+//! The sessions of one gateway: idle ones for the next call, and those of open transactions.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
+
+use crate::directory::Dialect;
+use crate::refusal::Refusal;
+use crate::request::Request;
+use crate::session::{IDLE_S, Login, Session, Step};
+use crate::{mysql, postgres};
+
+const SESSIONS_MAX: usize = 500;
+/// It covers a failover, and leaves a statement its time within the gateway's minute.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
+const STEP_TIMEOUT: Duration = Duration::from_secs(1);
+/// Shorter than the five seconds for which DROP DATABASE waits for other sessions.
+const IDLE_KEPT: Duration = Duration::from_secs(3);
+/// A changed password, and a changed default, reach all sessions within this time.
+const REUSED_FOR: Duration = Duration::from_secs(30);
+const TRANSACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+pub(crate) struct Held {
+    pub(crate) session: Box<dyn Session>,
+    pub(crate) login: Login,
+    opened: Instant,
+    used: Instant,
+    _place: OwnedSemaphorePermit,
+}
+
+struct Transaction {
+    /// The ARNs of its cluster and its secret.
+    owner: [String; 2],
+    /// None while a call runs.
+    held: Option<Held>,
+}
+
+#[derive(Default)]
+struct State {
+    idle: Vec<Held>,
+    transactions: HashMap<String, Transaction>,
+}
+
+pub(crate) struct Sessions {
+    state: Mutex<State>,
+    places: Arc<Semaphore>,
+}
+
+impl Held {
+    /// Whether a step succeeds at once. A session that fails here is only not used again.
+    async fn passes(&mut self, step: Step) -> bool {
+        timeout(STEP_TIMEOUT, self.session.step(step)).await == Ok(Ok(()))
+    }
+
+    pub(crate) async fn abort(self) {
+        let aborted = timeout(CONNECT_TIMEOUT, self.session.abort(&self.login)).await;
+        if aborted != Ok(Ok(())) {
+            tracing::warn!(?aborted, "a statement of the Data API may still run");
+        }
+    }
+}
+
+fn owner(request: &Request) -> [String; 2] {
+    [request.resource_arn.clone(), request.secret_arn.clone()]
+}
+
+impl Sessions {
+    pub(crate) fn start() -> Arc<Sessions> {
+        let sessions = Arc::new(Sessions {
+            state: Mutex::default(),
+            places: Arc::new(Semaphore::new(SESSIONS_MAX)),
+        });
+        let weak = Arc::downgrade(&sessions);
+        tokio::spawn(async move {
+            while let Some(sessions) = weak.upgrade() {
+                sessions.sweep();
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+        });
+        sessions
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no holder panics")
+    }
+
+    /// An engine rolls back the transaction of a session that is dropped.
+    fn sweep(&self) {
+        let mut state = self.state();
+        state.idle.retain(|held| held.used.elapsed() < IDLE_KEPT);
+        let lives = |held: &Held| {
+            held.used.elapsed().as_secs() < IDLE_S && held.opened.elapsed() < TRANSACTION_MAX
+        };
+        state
+            .transactions
+            .retain(|_, it| it.held.as_ref().is_none_or(lives));
+    }
+
+    fn take_idle(&self, login: &Login) -> Option<Held> {
+        let idle = &mut self.state().idle;
+        let at = idle.iter().rposition(|held| held.login == *login)?;
+        Some(idle.remove(at))
+    }
+
+    pub(crate) async fn open(&self, login: Login) -> Result<Held, Refusal> {
+        // After a failover, a statement on an old session would fail without saying whether it has run.
+        if let Some(mut held) = self.take_idle(&login)
+            && held.passes(Step::Ping).await
+        {
+            return Ok(held);
+        }
+        let place = self.places.clone().try_acquire_owned().map_err(|_| {
+            Refusal::Unavailable(format!(
+                "This gateway has {SESSIONS_MAX} statements and transactions open."
+            ))
+        })?;
+        let connected = match login.writer.dialect {
+            Dialect::Postgres => timeout(CONNECT_TIMEOUT, postgres::connect(&login)).await,
+            Dialect::Mysql => timeout(CONNECT_TIMEOUT, mysql::connect(&login)).await,
+        };
+        let session = connected.map_err(|_| {
+            Refusal::Unavailable(String::from("The cluster's writer does not answer."))
+        })??;
+        let now = Instant::now();
+        Ok(Held {
+            session,
+            login,
+            opened: now,
+            used: now,
+            _place: place,
+        })
+    }
+
+    /// Keeps a session for the next call.
+    pub(crate) async fn release(&self, mut held: Held) {
+        if held.opened.elapsed() < REUSED_FOR && held.passes(Step::Reset).await {
+            held.used = Instant::now();
+            self.state().idle.push(held);
+        }
+    }
+
+    /// Keeps a session for the next call of its transaction.
+    pub(crate) fn suspend(&self, id: &str, request: &Request, mut held: Held) {
+        held.used = Instant::now();
+        let transaction = Transaction {
+            owner: owner(request),
+            held: Some(held),
+        };
+        self.state().transactions.insert(id.to_owned(), transaction);
+    }
+
+    /// The session of the request's transaction. The caller must suspend or forget that transaction.
+    pub(crate) fn resume(&self, request: &Request) -> Result<Held, Refusal> {
+        let (id, mut state) = (&request.transaction_id, self.state());
+        let found = state
+            .transactions
+            .get_mut(id)
+            .filter(|it| it.owner == owner(request));
+        let held = found
+            .ok_or_else(|| Refusal::NoTransaction(id.clone()))?
+            .held
+            .take();
+        held.ok_or_else(|| Refusal::Database(String::from("Transaction is still running a query")))
+    }
+
+    pub(crate) fn forget(&self, id: &str) {
+        self.state().transactions.remove(id);
+    }
+}

@@ -1,0 +1,52 @@
+//! Tables whose KMS key is not enabled: their refusals and their status.
+
+use serde_json::{Value, json};
+
+use quorate_kms::{KeyError, Lock, LockCause, require_usable};
+
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::shown::seconds;
+use crate::model::{TableRecord, TableStatus};
+
+impl Context<'_> {
+    /// Refuses access to the items of a table, or of its backup, while its key is locked.
+    pub(crate) fn require_key(&self, table: &TableRecord) -> Result<(), ApiError> {
+        Ok(require_usable(
+            self.catalog().view(),
+            table.sse_key_arn.as_deref(),
+        )?)
+    }
+
+    /// Changes a `TableDescription` to that of an inaccessible table, if its key is locked.
+    pub(crate) fn show_key_lock(
+        &self,
+        table: &TableRecord,
+        shown: &mut Value,
+    ) -> Result<(), ApiError> {
+        if let Some(lock) = Lock::of(self.catalog().view(), table.sse_key_arn.as_deref())?
+            && table.status != TableStatus::Deleting
+        {
+            shown["TableStatus"] = json!("INACCESSIBLE_ENCRYPTION_CREDENTIALS");
+            shown["SSEDescription"]["InaccessibleEncryptionDateTime"] = seconds(lock.since);
+        }
+        Ok(())
+    }
+}
+
+impl From<KeyError> for ApiError {
+    fn from(error: KeyError) -> ApiError {
+        let lock = match error {
+            KeyError::Locked(lock) => lock,
+            KeyError::Catalog(error) => return error.into(),
+        };
+        let kind = match lock.cause {
+            LockCause::Disabled => "key disabled",
+            LockCause::PendingDeletion | LockCause::Deleted => "validation",
+        };
+        let code = lock.code();
+        ApiError::validation(format!(
+            "KMS {kind} error: com.amazonaws.services.kms.model.{code}: {lock} (Service: AWSKMS; Status Code: 400; Error Code: {code})"
+        ))
+    }
+}

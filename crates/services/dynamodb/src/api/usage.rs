@@ -1,0 +1,148 @@
+//! The metrics of `AWS/DynamoDB` that a gateway counts. Requests use numbers only: names are looked up once a minute.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_control::{Stored, View};
+use quorate_metrics::{Recorder, Subject, Summary};
+
+use crate::api::counters::OPERATIONS;
+use crate::api::error::ApiError;
+use crate::api::items::admission::is_throttled;
+use crate::model::{Billing, IndexNumber, TableNumber, TableRecord};
+
+const NAMESPACE: &str = "AWS/DynamoDB";
+pub(super) const READ_UNITS: &str = "ConsumedReadCapacityUnits";
+pub(super) const WRITE_UNITS: &str = "ConsumedWriteCapacityUnits";
+const LATENCY: &str = "SuccessfulRequestLatency";
+
+/// The dimensions of a metric.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Of {
+    Region,
+    /// A global index, or the table itself.
+    Index(TableNumber, IndexNumber),
+    Operation(TableNumber, &'static str),
+}
+
+type Counted = HashMap<(Of, &'static str), Summary>;
+
+/// The samples of the present minute, in one region.
+#[derive(Default)]
+pub struct Usage(Mutex<Counted>);
+
+impl Usage {
+    pub(super) fn count(&self, of: Of, metric: &'static str, value: f64) {
+        self.0
+            .lock()
+            .expect("no holder panics")
+            .entry((of, metric))
+            .or_default()
+            .add(&Summary::of(value, 1.0));
+    }
+
+    /// `table` is the first one whose items the call was about.
+    pub(super) fn count_call(
+        &self,
+        table: Option<TableNumber>,
+        operation: &str,
+        error: Option<&ApiError>,
+        took: Duration,
+    ) {
+        let known = table.zip(OPERATIONS.into_iter().find(|known| *known == operation));
+        match (known, error) {
+            (Some((table, operation)), None) => self.count(
+                Of::Operation(table, operation),
+                LATENCY,
+                took.as_secs_f64() * 1_000.0,
+            ),
+            (Some((table, operation)), Some(error)) if error.status.is_server_error() => {
+                self.count(Of::Operation(table, operation), "SystemErrors", 1.0)
+            }
+            (Some((table, operation)), Some(error)) if is_throttled(error) => {
+                self.count(Of::Operation(table, operation), "ThrottledRequests", 1.0)
+            }
+            (Some((table, _)), Some(error)) if error.code == "ConditionalCheckFailedException" => {
+                for metric in ["ConditionalCheckFailedRequests", WRITE_UNITS] {
+                    self.count(Of::Index(table, IndexNumber::TABLE), metric, 1.0);
+                }
+            }
+            (_, Some(error)) if error.status.is_client_error() => {
+                self.count(Of::Region, "UserErrors", 1.0)
+            }
+            _ => {}
+        }
+    }
+
+    /// Hands each minute's samples to the recorder, until the future is dropped.
+    pub async fn report(self: Arc<Self>, view: View, recorder: Recorder) {
+        loop {
+            let (at_s, rest) = recorder.period();
+            tokio::time::sleep(rest).await;
+            let counted = std::mem::take(&mut *self.0.lock().expect("no holder panics"));
+            match view.list::<TableRecord>() {
+                Ok(tables) => record(&recorder, at_s, &tables, &counted),
+                Err(error) => tracing::warn!(%error, "a minute of DynamoDB's metrics is lost"),
+            }
+        }
+    }
+}
+
+fn record(recorder: &Recorder, at_s: u64, tables: &[Stored<TableRecord>], counted: &Counted) {
+    let mut subjects = BTreeMap::new();
+    // Deleted tables and witnesses have names that no user's table can have.
+    for Stored { id, record, .. } in tables.iter().filter(|table| !table.id.contains(':')) {
+        let table = Subject::new(NAMESPACE).with("TableName", id);
+        let indexes = record.global_indexes.iter().map(|index| {
+            (
+                index.number,
+                table.with("GlobalSecondaryIndexName", &index.name),
+                &index.throughput,
+            )
+        });
+        for (index, subject, throughput) in
+            indexes.chain([(IndexNumber::TABLE, table.clone(), &record.throughput)])
+        {
+            let set = |metric, value: u64| {
+                recorder.set(
+                    subject.metric(metric),
+                    "Count",
+                    at_s,
+                    Summary::of(value as f64, 1.0),
+                )
+            };
+            if record.billing == Billing::Provisioned {
+                set("ProvisionedReadCapacityUnits", throughput.read);
+                set("ProvisionedWriteCapacityUnits", throughput.write);
+            }
+            // Auto scaling must be able to tell an idle minute from one that nobody measured.
+            let idle = [READ_UNITS, WRITE_UNITS]
+                .into_iter()
+                .filter(|metric| !counted.contains_key(&(Of::Index(record.number, index), metric)));
+            idle.for_each(|metric| set(metric, 0));
+            subjects.insert((record.number, index), subject);
+        }
+    }
+    for ((of, metric), samples) in counted {
+        let subject = match *of {
+            Of::Region => Some(Subject::new(NAMESPACE)),
+            Of::Index(table, index) => subjects.get(&(table, index)).cloned(),
+            Of::Operation(table, operation) => subjects
+                .get(&(table, IndexNumber::TABLE))
+                .map(|table| table.with("Operation", operation)),
+        };
+        if let Some(subject) = subject {
+            recorder.add(
+                subject.metric(metric),
+                if *metric == LATENCY {
+                    "Milliseconds"
+                } else {
+                    "Count"
+                },
+                at_s,
+                samples,
+            );
+        }
+    }
+}

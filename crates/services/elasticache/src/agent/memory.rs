@@ -1,0 +1,106 @@
+//! Keeps the memory limit of a serverless cache's engine ahead of its data, and reports a cache that is full.
+
+use std::io;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+use quorate_engines::{EngineError, HostUsage};
+
+use crate::agent::driver::StepError;
+use crate::agent::engine::{Engine, Server};
+use crate::agent::member::Member;
+use crate::agent::memcached;
+use crate::decide::memory::{HostMemory, capacity_of, decide_memory};
+use crate::events;
+use crate::model::{Cache, Host, Shard};
+
+/// A cache counts as full from the first share of its limit, until it is below the second. The gap keeps events rare.
+const FULL_PERCENT: u64 = 98;
+const RELIEVED_PERCENT: u64 = 80;
+
+/// The limit that an engine was given.
+#[derive(Debug, Default)]
+pub(crate) struct MemoryNotes {
+    granted: Option<u64>,
+    told_full: bool,
+}
+
+/// Reads the memory of this host, or of its container if that has less.
+pub(crate) fn host_memory() -> io::Result<HostMemory> {
+    let host = HostUsage::read()?;
+    Ok(HostMemory {
+        total_bytes: host.memory_bytes as u64,
+        available_bytes: host.available_bytes as u64,
+    })
+}
+
+impl Member {
+    /// Gives the engine of a serverless cache its next memory limit.
+    pub(crate) async fn tend_memory(
+        &mut self,
+        cache: &Stored<Cache>,
+        shard: &Shard,
+    ) -> Result<(), StepError> {
+        let (Some(settings), Some(engine)) = (&cache.record.settings.serverless, &mut self.engine)
+        else {
+            return Ok(());
+        };
+        let host = host_memory().map_err(EngineError::io("read the host's memory"))?;
+        let mut smallest = host.total_bytes;
+        for node in shard
+            .members
+            .values()
+            .filter_map(|member| member.node.as_ref())
+        {
+            let other = self.host.catalog.view().read::<Host>(node.as_str())?;
+            smallest = other
+                .and_then(|other| other.record.memory_bytes)
+                .map_or(smallest, |bytes| bytes.min(smallest));
+        }
+        let granted = engine.memory.granted;
+        let decide = |used| decide_memory(settings, host, capacity_of(smallest), used, granted);
+        let (used, limit) = engine.limit_memory(decide).await?;
+        engine.memory.granted = Some(limit);
+        engine.memory.told_full &= used * 100 >= limit * RELIEVED_PERCENT;
+        if engine.role.is_none() && !engine.memory.told_full && used * 100 >= limit * FULL_PERCENT {
+            let cause = match settings.storage_bytes_max() == Some(limit) {
+                true => "that is its maximum of DataStorage",
+                false => "its hosts have no more memory for it",
+            };
+            let message = format!("The cache is full at {} MiB: {cause}.", limit >> 20);
+            let txn = events::tell(
+                Txn::new(),
+                UnixMillis::now(),
+                &cache.id,
+                &cache.record,
+                &message,
+            );
+            self.host.catalog.commit(txn).await?;
+            engine.memory.told_full = true;
+        }
+        Ok(())
+    }
+}
+
+impl Engine {
+    /// Sets the limit that `decide` gives for the bytes in use. Returns both.
+    async fn limit_memory(
+        &self,
+        decide: impl FnOnce(u64) -> u64,
+    ) -> Result<(u64, u64), EngineError> {
+        match &self.server {
+            Server::Redis(redis) => {
+                let used = self.info.as_ref().map_or(0, |info| info.memory_bytes);
+                let limit = decide(used);
+                if self.memory.granted != Some(limit) {
+                    redis.set_config("maxmemory", &limit.to_string()).await?;
+                }
+                Ok((used, limit))
+            }
+            Server::Memcached(server) => {
+                let limited = memcached::limit_memory(memcached::socket_of(server), decide).await;
+                limited.map_err(EngineError::io("limit the memory of Memcached"))
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Tells the front of a serverless cache its topology and its ECPU limit, which all members share.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_cache_front::{Meter, SETTLE_COMMAND, Serverless};
+use quorate_control::ClusterConfiguration;
+use quorate_engines::EngineError;
+use quorate_engines::redis::RedisClient;
+use tokio::task::JoinSet;
+
+use crate::agent::logins::digest;
+use crate::agent::member::Member;
+use crate::model::{Cache, Shard};
+
+const SETTLE_EVERY: Duration = Duration::from_millis(100);
+
+/// The task that charges a replica's ECPUs to its primary. It ends when this is dropped.
+pub(crate) struct Settling {
+    primary: SocketAddr,
+    _task: JoinSet<()>,
+}
+
+impl Member {
+    /// The facts for the front, if the cache is serverless. `told` is the configuration of its main endpoint.
+    pub(crate) fn serverless_terms(
+        &self,
+        cache: &Cache,
+        told: Option<&ClusterConfiguration>,
+    ) -> Option<Serverless> {
+        let settings = cache.settings.serverless.as_ref()?;
+        let own = cache.endpoint.on(self.host.config.endpoint_address);
+        let main = told.and_then(|told| told.nodes.first()).unwrap_or(&own);
+        Some(Serverless {
+            id: digest(cache.resource_id.as_bytes()),
+            host: settings
+                .host
+                .clone()
+                .unwrap_or_else(|| main.ip().to_string()),
+            ports: [
+                cache.endpoint.port,
+                cache.reader.unwrap_or(cache.endpoint).port,
+            ],
+            leads: self
+                .engine
+                .as_ref()
+                .is_some_and(|engine| engine.role.is_none()),
+            ecpus_per_second: settings.ecpus_per_second.ceiling(),
+            inner_password: cache.inner_password.clone(),
+        })
+    }
+
+    /// Has a replica of a cache with an ECPU limit draw on its primary's budget.
+    pub(crate) fn share_budget(&mut self, cache: &Cache, shard: &Shard) -> Result<(), EngineError> {
+        let Some(open) = self
+            .engine
+            .as_mut()
+            .and_then(|engine| engine.front.as_mut())
+        else {
+            return Ok(());
+        };
+        let limit = cache
+            .settings
+            .serverless
+            .as_ref()
+            .and_then(|it| it.ecpus_per_second.ceiling());
+        let shares = limit.is_some() && shard.primary != Some(self.id.member);
+        let primary = shard
+            .primary_member()
+            .filter(|_| shares)
+            .and_then(|member| member.address);
+        open.settling
+            .take_if(|settling| Some(settling.primary) != primary);
+        if let (None, Some(primary)) = (&open.settling, primary) {
+            // A task of its own: a silent primary must not hold up the agent that is to replace it.
+            let mut task = JoinSet::new();
+            task.spawn(settle(
+                open.front.meter().clone(),
+                self.host.reach(cache, primary)?,
+            ));
+            open.settling = Some(Settling {
+                primary,
+                _task: task,
+            });
+        }
+        Ok(())
+    }
+}
+
+async fn settle(meter: Arc<Meter>, primary: RedisClient) {
+    let mut settled = meter.usage().ecpus;
+    loop {
+        tokio::time::sleep(SETTLE_EVERY).await;
+        let used = meter.usage().ecpus - settled;
+        if used == 0 {
+            continue;
+        }
+        // Not sent again after a failure: the primary may have charged them.
+        settled += used;
+        match primary.ask(&[SETTLE_COMMAND, &used.to_string()]).await {
+            Ok(balance) => meter.adopt_balance(balance),
+            Err(error) => {
+                tracing::debug!(%error, "a replica applies the ECPU limit alone until its primary answers")
+            }
+        }
+    }
+}

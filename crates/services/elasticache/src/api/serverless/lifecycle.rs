@@ -1,0 +1,140 @@
+//! `DescribeServerlessCaches`, `ModifyServerlessCache`, `DeleteServerlessCache`.
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn, retry};
+use quorate_wire::page::PageRequest;
+
+use crate::api::cache::{Caches, change_version, engine_asked};
+use crate::api::engines::Engines;
+use crate::api::replication_group::commit;
+use crate::api::serverless::{request, shape};
+use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, snapshot, user};
+use crate::events::tell;
+use crate::model::{Cache, Desired, Order, Snapshot, SnapshotSource, Status};
+
+/// `DescribeServerlessCaches`.
+pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+    let page = PageRequest::read_token(&context.params)?;
+    let caches = Caches::read(context).await?;
+    let found = match context.params.text("ServerlessCacheName") {
+        Some(name) => vec![caches.serverless(name)?],
+        None => caches
+            .all()
+            .filter(|cache| cache.record.settings.is_serverless())
+            .collect(),
+    };
+    let page = page.cut(found, |cache| cache.id.clone());
+    Ok(page.into_result("ServerlessCaches", |cache| {
+        shape::cache("member", context, cache)
+    }))
+}
+
+/// `ModifyServerlessCache`.
+pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+    retry(|| async {
+        let stored = find_available(context).await?;
+        let mut cache = stored.record.clone();
+        change_engine(context, &mut cache).await?;
+        let notices = request::apply(context, &mut cache.settings).await?;
+        cache.status = Status::Modifying;
+        let mut txn = user::hold_groups(context, Txn::new(), &cache.settings.auth).await?;
+        for notice in notices {
+            txn = tell(txn, UnixMillis::now(), &stored.id, &cache, &notice);
+        }
+        let stored = commit(context, txn, &stored, cache).await?;
+        Ok(vec![shape::cache("ServerlessCache", context, &stored)])
+    })
+    .await
+}
+
+/// Has the controller change the engine or its major version at once.
+async fn change_engine(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
+    let engine = engine_asked(context, cache)?;
+    let becomes = Some(engine).filter(|engine| *engine != cache.settings.engine);
+    let major = shape::major_version(&cache.settings);
+    if context.params.text_or("MajorEngineVersion", &major) == major && becomes.is_none() {
+        return Ok(());
+    }
+    change_version(
+        context,
+        cache,
+        engine,
+        becomes,
+        request::version_asked(&context.params, engine),
+    )
+    .await?;
+    if let Some(version) = &cache.pending.engine_version {
+        Engines::read(context).await?.check_zones(
+            context,
+            engine,
+            version,
+            &context.region.zones,
+        )?;
+        cache.pending.apply_now = true;
+    }
+    Ok(())
+}
+
+/// `DeleteServerlessCache`.
+pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+    retry(|| async {
+        let stored = find(context).await?;
+        if stored.record.status == Status::Deleting {
+            return Err(invalid_state(&stored, "is already being deleted"));
+        }
+        // An automated snapshot would go with its cache anyway.
+        for order in &stored.record.orders {
+            if let Order::Snapshot { name, .. } = order
+                && let Some(taken) = context.read::<Snapshot>(name).await?
+                && taken.record.source == SnapshotSource::Manual
+            {
+                return Err(invalid_state(
+                    &stored,
+                    &format!("cannot be deleted while snapshot {name} is being created"),
+                ));
+            }
+        }
+        let (mut txn, mut final_snapshot) = (Txn::new(), None);
+        if let Some(name) = context.params.text("FinalSnapshotName") {
+            let (id, snapshot) =
+                snapshot::intent(context, &stored, Kind::ServerlessCache, name).await?;
+            txn = txn.insert(&id, &snapshot);
+            final_snapshot = Some(id);
+        }
+        let cache = Cache {
+            desired: Desired::Deleted { final_snapshot },
+            status: Status::Deleting,
+            ..stored.record.clone()
+        };
+        let stored = commit(context, txn, &stored, cache).await?;
+        Ok(vec![shape::cache("ServerlessCache", context, &stored)])
+    })
+    .await
+}
+
+/// The cache that the request names, if its status is shown as `available`.
+pub(super) async fn find_available(context: &Context<'_>) -> Result<Stored<Cache>> {
+    let stored = find(context).await?;
+    match stored.record.status {
+        Status::Available | Status::Snapshotting => Ok(stored),
+        other => Err(invalid_state(
+            &stored,
+            &format!(
+                "must be in available state; it is {}",
+                other.of_serverless()
+            ),
+        )),
+    }
+}
+
+async fn find(context: &Context<'_>) -> Result<Stored<Cache>> {
+    let name = context.params.required("ServerlessCacheName")?;
+    Caches::read(context).await?.serverless(name).cloned()
+}
+
+fn invalid_state(stored: &Stored<Cache>, why: &str) -> ElastiCacheError {
+    ElastiCacheError::InvalidState(
+        Kind::ServerlessCache,
+        format!("Serverless cache {} {why}.", stored.id),
+    )
+}

@@ -1,0 +1,13 @@
+//! Serverless caches and their snapshots. Their records are those of other caches, with `Settings::serverless`.
+
+mod create;
+mod lifecycle;
+mod request;
+mod shape;
+mod snapshots;
+
+pub(crate) use create::create;
+pub(crate) use lifecycle::{delete, describe, modify};
+pub(crate) use snapshots::{
+    copy_snapshot, create_snapshot, delete_snapshot, describe_snapshots, export_snapshot,
+};

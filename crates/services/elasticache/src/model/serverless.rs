@@ -1,0 +1,50 @@
+//! The settings that only a serverless cache has.
+
+use serde::{Deserialize, Serialize};
+
+/// The bytes of the `GB` in `DataStorage`.
+pub const GB_BYTES: u64 = 1 << 30;
+
+/// A serverless cache is a replication group of three members, or one Memcached node, with these settings.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Serverless {
+    /// `DataStorage`.
+    pub storage_gb: UsageLimit,
+    /// `ECPUPerSecond`.
+    pub ecpus_per_second: UsageLimit,
+    /// The host that the API reported at creation, where the gateway reports another one than the endpoint's own.
+    pub host: Option<String>,
+    /// Raised with each modification. Each member records the one that it has applied.
+    pub generation: u64,
+}
+
+/// One of `CacheUsageLimits`, as it was asked for. As at AWS, a bound of 0 is no bound.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsageLimit {
+    /// `Minimum`.
+    pub minimum: Option<u32>,
+    /// `Maximum`.
+    pub maximum: Option<u32>,
+}
+
+impl UsageLimit {
+    /// The maximum, if it binds.
+    #[must_use]
+    pub fn ceiling(self) -> Option<u32> {
+        self.maximum.filter(|maximum| *maximum > 0)
+    }
+}
+
+impl Serverless {
+    /// The memory that the cache may always use.
+    #[must_use]
+    pub fn storage_bytes_min(&self) -> u64 {
+        u64::from(self.storage_gb.minimum.unwrap_or(0)) * GB_BYTES
+    }
+
+    /// The memory that its owner allows it.
+    #[must_use]
+    pub fn storage_bytes_max(&self) -> Option<u64> {
+        self.storage_gb.ceiling().map(|gb| u64::from(gb) * GB_BYTES)
+    }
+}

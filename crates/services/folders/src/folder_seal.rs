@@ -1,0 +1,194 @@
+//! The seal of one member's folder.
+//!
+//! Invariant: a driver reads its folder only after [`FolderSeal::unlock`]. A locked folder looks as if it had no data.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use hmac::{Hmac, Mac};
+use sha2::Sha512;
+
+use quorate_base::NodeId;
+use quorate_control::{Catalog, CatalogError, Lease, RegionSecret, Txn};
+use quorate_engines::fscrypt::{FolderKey, Sealing, forget_key, seal_folder, sealing_of};
+use quorate_engines::{EngineError, make_open_dir};
+
+/// The subjects of nodes' warnings about folders begin so. A file of this name says that the event was written.
+pub const UNSEALED: &str = "unsealed";
+/// The way to a file system that encrypts.
+pub const REMEDY: &str = "Keep the data folder on ext4 or F2FS with encryption turned on, as by `tune2fs -O encrypt DEVICE`.";
+/// The purpose of the secret that all folders' keys are derived from.
+const SECRET: &str = "folders";
+
+/// Why a folder was not sealed or opened.
+#[derive(Debug, thiserror::Error)]
+pub enum SealError {
+    /// The key is not to be had.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+    /// The file system.
+    #[error(transparent)]
+    Folder(#[from] EngineError),
+}
+
+/// The seal of one folder, which need not exist.
+pub struct FolderSeal {
+    catalog: Catalog,
+    lease: Lease,
+    folder: PathBuf,
+    /// Tells the folder from all others of the region, wherever the data folder lies. Its key depends on this.
+    name: String,
+    key: Option<FolderKey>,
+    is_unlocked: bool,
+    is_reported: bool,
+}
+
+impl FolderSeal {
+    /// The seal of the folder `NODE/KIND/NAME`. Touches nothing.
+    #[must_use]
+    pub fn new(catalog: &Catalog, lease: &Lease, node: &NodeId, folder: &Path) -> FolderSeal {
+        let part = |up| {
+            folder
+                .iter()
+                .nth_back(up)
+                .unwrap_or_default()
+                .to_string_lossy()
+        };
+        FolderSeal {
+            catalog: catalog.clone(),
+            lease: lease.clone(),
+            folder: folder.to_path_buf(),
+            name: format!("{node}/{}/{}", part(1), part(0)),
+            key: None,
+            is_unlocked: false,
+            is_reported: false,
+        }
+    }
+
+    /// Opens the folder if an earlier run has sealed it. True if this call did so.
+    ///
+    /// # Errors
+    /// Also if the catalog's key is not the folder's.
+    pub async fn unlock(&mut self) -> Result<bool, SealError> {
+        let is_locked = !self.is_unlocked && self.sealing()? == Some(Sealing::Sealed);
+        if is_locked {
+            self.fetch_key().await?;
+            self.make()?;
+        }
+        self.is_unlocked = true;
+        Ok(is_locked)
+    }
+
+    /// Gets the key, so that [`FolderSeal::make`] seals from here on.
+    ///
+    /// # Errors
+    /// As the catalog.
+    pub async fn fetch_key(&mut self) -> Result<(), CatalogError> {
+        if self.key.is_none() {
+            let fresh = hex::encode(rand::random::<[u8; 32]>());
+            self.key = Some(derive(
+                &RegionSecret::agree(&self.catalog, SECRET, fresh).await?,
+                &self.name,
+            ));
+        }
+        Ok(())
+    }
+
+    /// Makes an encrypted resource's folder, sealed if the host can. Call it before anything is written there.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn make(&self) -> Result<(), EngineError> {
+        let Some(key) = &self.key else { return Ok(()) };
+        let sealed = make_open_dir(&self.folder).and_then(|()| seal_folder(&self.folder, key));
+        sealed.map(drop).map_err(self.failed())
+    }
+
+    /// For each look at an encrypted resource: gets the key, and reports a folder that is not sealed. `event` turns a
+    /// sentence into the resource's event.
+    ///
+    /// # Errors
+    /// As the catalog and the file system.
+    pub async fn keep(
+        &mut self,
+        resource: &str,
+        event: impl FnOnce(&str) -> Txn,
+    ) -> Result<(), SealError> {
+        self.fetch_key().await?;
+        let why = match self.sealing()? {
+            None | Some(Sealing::Sealed) => {
+                self.withdraw();
+                return Ok(());
+            }
+            Some(_) if self.is_reported => return Ok(()),
+            Some(Sealing::Unsupported) => format!(
+                "the node's file system does not encrypt. {REMEDY} Then restore a snapshot."
+            ),
+            Some(Sealing::Plain) => String::from(
+                "they were written before the node could seal them. Restore a snapshot to get a sealed copy.",
+            ),
+        };
+        let sentence = format!("The local files of {resource} are not sealed: {why}");
+        let note = self.folder.join(UNSEALED);
+        if !note.exists() {
+            self.catalog.commit(event(&sentence)).await?;
+            // A full disk must not keep the member from its work.
+            if let Err(error) = std::fs::File::create_new(note) {
+                tracing::warn!(%error, resource, "an event will be repeated after the next start");
+            }
+        }
+        self.lease.warn(&self.subject(), Some(sentence));
+        self.is_reported = true;
+        Ok(())
+    }
+
+    fn withdraw(&mut self) {
+        if std::mem::take(&mut self.is_reported) {
+            self.lease.warn(&self.subject(), None);
+        }
+    }
+
+    fn subject(&self) -> String {
+        format!("{UNSEALED} {}", self.name)
+    }
+
+    /// None while there is no folder.
+    fn sealing(&self) -> Result<Option<Sealing>, EngineError> {
+        match sealing_of(&self.folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            found => found.map(Some).map_err(self.failed()),
+        }
+    }
+
+    fn failed(&self) -> impl FnOnce(io::Error) -> EngineError {
+        EngineError::io(format!("seal or open {}", self.folder.display()))
+    }
+}
+
+impl Drop for FolderSeal {
+    fn drop(&mut self) {
+        self.withdraw();
+        if let (Some(key), Some(above), false) =
+            (&self.key, self.folder.parent(), self.folder.exists())
+            && let Err(error) = forget_key(above, key)
+        {
+            tracing::warn!(%error, folder = self.name, "the key of a removed folder stays in the kernel");
+        }
+    }
+}
+
+fn derive(secret: &str, name: &str) -> FolderKey {
+    let mac =
+        Hmac::<Sha512>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
+    mac.chain_update(name).finalize().into_bytes().into()
+}
+
+#[cfg(test)]
+mod tests {
+    /// Stored folders depend on it. The figures are those of test case 2 in RFC 4231.
+    #[test]
+    fn a_key_is_the_hmac_of_the_name() {
+        let key = super::derive("Jefe", "what do ya want for nothing?");
+        assert_eq!(hex::encode(&key[..8]), "164b7a7bfcf819e2");
+    }
+}

@@ -1,0 +1,269 @@
+//! The life of users, groups, roles and managed policies.
+
+use quorate_base::UnixMillis;
+use quorate_policy::Kind as PolicyKind;
+use quorate_wire::xml::Element;
+
+use crate::account::Account;
+use crate::api::policies::{MANAGED_SIZE_MAX, TRUST_SIZE_MAX};
+use crate::api::request::{Reply, Request, encoded};
+use crate::error::{IamError, Result, require, within};
+use crate::model::{Entity, Kind};
+
+fn tag_member((key, value): (&String, &String)) -> Element {
+    Element::new("member")
+        .field("Key", key)
+        .field("Value", value)
+}
+
+fn shape(element: &'static str, entity: &Entity, account: &Account) -> Element {
+    let (words, arn) = (entity.kind.words(), entity.arn());
+    let boundary = |arn| {
+        Element::new("PermissionsBoundary")
+            .field("PermissionsBoundaryType", "Policy")
+            .field("PermissionsBoundaryArn", arn)
+    };
+    let shared = Element::new(element)
+        .field(words.name, &entity.name)
+        .field(words.id, &entity.id)
+        .field("Arn", &arn)
+        .field("Path", &entity.path)
+        .field("CreateDate", entity.created_at)
+        .field_if("Description", entity.description.as_ref())
+        .with_all(entity.boundary.as_ref().map(boundary))
+        .with_all(
+            (!entity.tags.is_empty()).then(|| Element::list("Tags", &entity.tags, tag_member)),
+        );
+    match entity.kind {
+        Kind::User | Kind::Group => shared,
+        Kind::Role => shared
+            .field("AssumeRolePolicyDocument", encoded(&entity.trust))
+            .field("MaxSessionDuration", entity.session_s_max),
+        Kind::Policy => shared
+            .field("DefaultVersionId", format!("v{}", entity.default_version))
+            .field("IsAttachable", true)
+            .field(
+                "AttachmentCount",
+                account
+                    .all()
+                    .filter(|it| it.attached.contains(&arn))
+                    .count(),
+            )
+            .field(
+                "PermissionsBoundaryUsageCount",
+                account
+                    .all()
+                    .filter(|it| it.boundary.as_ref() == Some(&arn))
+                    .count(),
+            )
+            .field_if(
+                "UpdateDate",
+                entity.versions.values().next_back().map(|(at, _)| at),
+            ),
+    }
+}
+
+fn page_of(
+    request: &Request<'_>,
+    account: &Account,
+    kind: Kind,
+    is_wanted: impl Fn(&Entity) -> bool,
+) -> Reply {
+    let wanted = account.all().filter(|it| it.kind == kind && is_wanted(it));
+    request.page(
+        kind.words().plural,
+        wanted.map(|it| (it.arn(), shape("member", it, account))),
+    )
+}
+
+fn read_settings(request: &Request<'_>, entity: &mut Entity) -> Result<()> {
+    if let Some(text) = request.params.raw("Description") {
+        require(
+            text.chars().count() <= 1_000,
+            "A description has at most 1000 characters.",
+        )?;
+        entity.description = Some(text.to_owned());
+    }
+    if let Some(seconds) = request
+        .params
+        .integer("MaxSessionDuration")?
+        .filter(|_| request.action != "UpdateRoleDescription")
+    {
+        require(
+            (3_600..=43_200).contains(&seconds),
+            "MaxSessionDuration must be from 3600 to 43200.",
+        )?;
+        entity.session_s_max = seconds.unsigned_abs();
+    }
+    Ok(())
+}
+
+pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
+    let (kind, params) = (request.kind, &request.params);
+    let mut entity = Entity::new(
+        kind,
+        request.caller.account.as_str(),
+        params.text_or("Path", "/"),
+        request.name()?,
+    );
+    entity.tags = request.tags()?;
+    read_settings(request, &mut entity)?;
+    if let (Kind::User | Kind::Role, Some(arn)) = (kind, params.text("PermissionsBoundary")) {
+        entity.boundary = Some(account.by_arn(Kind::Policy, arn)?.arn());
+    }
+    match kind {
+        Kind::Role => {
+            entity.trust = request.document(
+                "AssumeRolePolicyDocument",
+                PolicyKind::Trust,
+                TRUST_SIZE_MAX,
+            )?
+        }
+        Kind::Policy => entity.add_version(
+            request.document("PolicyDocument", PolicyKind::Identity, MANAGED_SIZE_MAX)?,
+            true,
+        ),
+        Kind::User | Kind::Group => {}
+    }
+    within(account.entities.len() + 1, "EntitiesPerAccount", 5_000)?;
+    let answer = shape(kind.words().noun, &entity, account);
+    account.insert(entity)?;
+    Ok(vec![answer])
+}
+
+pub(super) fn get(request: &Request<'_>, account: &mut Account) -> Reply {
+    let caller = &request.caller.rights;
+    if request.kind == Kind::User && request.name().is_err() && caller.is_root() {
+        return Ok(vec![
+            Element::new("User")
+                .field("UserId", &caller.id)
+                .field("Arn", &caller.arn)
+                .field("CreateDate", UnixMillis(0)),
+        ]);
+    }
+    let entity = request.entity(account)?;
+    let mut answer = vec![shape(entity.kind.words().noun, entity, account)];
+    if entity.kind == Kind::Group {
+        answer.extend(page_of(request, account, Kind::User, |user| {
+            user.groups.contains(&entity.id)
+        })?);
+    }
+    Ok(answer)
+}
+
+fn is_attached(policy: &Entity, account: &Account) -> bool {
+    let arn = policy.arn();
+    account
+        .all()
+        .any(|it| it.attached.contains(&arn) || it.boundary.as_ref() == Some(&arn))
+}
+
+pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
+    let params = &request.params;
+    let (scope, only_attached) = (params.text_or("Scope", "All"), params.flag("OnlyAttached")?);
+    page_of(request, account, request.kind, |it| {
+        it.path.starts_with(params.text_or("PathPrefix", "/"))
+            && (scope == "All" || (scope == "AWS") == (it.account == "aws"))
+            && (!only_attached || is_attached(it, account))
+    })
+}
+
+pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
+    let entity = request.own_entity(account)?;
+    let steps = [
+        (!entity.keys.is_empty(), "delete access keys"),
+        (!entity.inline.is_empty(), "delete policies"),
+        (!entity.attached.is_empty(), "detach all policies"),
+        (
+            account
+                .all()
+                .any(|it| it.groups.contains(&entity.id) || entity.groups.contains(&it.id)),
+            "remove users from group",
+        ),
+        (is_attached(&entity, account), "detach it from all entities"),
+        (entity.versions.len() > 1, "delete its non-default versions"),
+    ];
+    if let Some((_, step)) = steps.into_iter().find(|(is_left, _)| *is_left) {
+        return Err(IamError::InUse(step));
+    }
+    account.remove(&entity);
+    Ok(Vec::new())
+}
+
+pub(super) fn renamed(request: &Request<'_>, entity: &Entity) -> Entity {
+    let name = request
+        .params
+        .text_or(&format!("New{}", entity.kind.words().name), &entity.name)
+        .to_owned();
+    Entity {
+        name,
+        path: request.params.text_or("NewPath", &entity.path).to_owned(),
+        ..entity.clone()
+    }
+}
+
+pub(super) fn rename(request: &Request<'_>, account: &mut Account) -> Reply {
+    let entity = request.own_entity(account)?;
+    account.remove(&entity);
+    account.insert(renamed(request, &entity))?;
+    Ok(Vec::new())
+}
+
+pub(super) fn update_role(request: &Request<'_>, account: &mut Account) -> Reply {
+    request.edit(account, |role| read_settings(request, role))?;
+    get(request, account)
+}
+
+pub(super) fn tag(request: &Request<'_>, account: &mut Account) -> Reply {
+    let tags = request.tags()?;
+    request.edit(account, |entity| {
+        entity
+            .tags
+            .retain(|own, _| !tags.keys().any(|key| key.eq_ignore_ascii_case(own)));
+        entity.tags.extend(tags);
+        within(entity.tags.len(), "TagsPerEntity", 50)
+    })
+}
+
+pub(super) fn untag(request: &Request<'_>, account: &mut Account) -> Reply {
+    let keys = request.params.leaves("TagKeys");
+    request.edit(account, |entity| {
+        entity
+            .tags
+            .retain(|own, _| !keys.iter().any(|key| key.eq_ignore_ascii_case(own)));
+        Ok(())
+    })
+}
+
+pub(super) fn list_tags(request: &Request<'_>, account: &mut Account) -> Reply {
+    request.page(
+        "Tags",
+        request
+            .entity(account)?
+            .tags
+            .iter()
+            .map(|tag| (tag.0, tag_member(tag))),
+    )
+}
+
+pub(super) fn change_membership(request: &Request<'_>, account: &mut Account) -> Reply {
+    let group = request.entity(account)?.id.clone();
+    let mut user = account
+        .get(Kind::User, request.params.required("UserName")?)?
+        .clone();
+    if request.action == "AddUserToGroup" {
+        user.groups.insert(group);
+    } else {
+        user.groups.remove(&group);
+    }
+    within(user.groups.len(), "GroupsPerUser", 10)?;
+    account.put(user);
+    Ok(Vec::new())
+}
+
+pub(super) fn list_groups_of(request: &Request<'_>, account: &mut Account) -> Reply {
+    let user = request.entity(account)?;
+    page_of(request, account, Kind::Group, |group| {
+        user.groups.contains(&group.id)
+    })
+}

@@ -1,0 +1,84 @@
+//! Users' access keys, which are their only credentials.
+
+use quorate_wire::xml::Element;
+
+use crate::account::Account;
+use crate::api::request::{Reply, Request};
+use crate::error::{IamError, require, within};
+use crate::model::Entity;
+
+fn shape(element: &'static str, user: &Entity, id: &str) -> Element {
+    let key = &user.keys[id];
+    let status = if key.is_active { "Active" } else { "Inactive" };
+    Element::new(element)
+        .field("UserName", &user.name)
+        .field("AccessKeyId", id)
+        .field("Status", status)
+        .field("CreateDate", key.created_at)
+}
+
+fn missing(id: &str) -> IamError {
+    IamError::NotFound("access key", id.to_owned())
+}
+
+pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
+    let mut user = request.own_entity(account)?;
+    let id = user.add_key();
+    within(user.keys.len(), "AccessKeysPerUser", 2)?;
+    let answer = shape("AccessKey", &user, &id).field("SecretAccessKey", &user.keys[&id].secret);
+    account.put(user);
+    Ok(vec![answer])
+}
+
+pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
+    let user = request.entity(account)?;
+    request.page(
+        "AccessKeyMetadata",
+        user.keys.keys().map(|id| (id, shape("member", user, id))),
+    )
+}
+
+pub(super) fn update(request: &Request<'_>, account: &mut Account) -> Reply {
+    let (id, status) = (
+        request.params.required("AccessKeyId")?,
+        request.params.required("Status")?,
+    );
+    require(
+        ["Active", "Inactive"].contains(&status),
+        "Status must be Active or Inactive.",
+    )?;
+    request.edit(account, |user| {
+        user.keys.get_mut(id).ok_or_else(|| missing(id))?.is_active = status == "Active";
+        Ok(())
+    })
+}
+
+pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
+    let id = request.params.required("AccessKeyId")?;
+    request.edit(account, |user| {
+        user.keys.remove(id).map(drop).ok_or_else(|| missing(id))
+    })
+}
+
+/// None of these can be created here, but Terraform lists them before it deletes a user or a role.
+pub(super) fn list_other_credentials(request: &Request<'_>, account: &mut Account) -> Reply {
+    if request.name().is_ok() {
+        request.entity(account)?;
+    }
+    let list = request
+        .action
+        .trim_start_matches("List")
+        .trim_start_matches("Signing")
+        .trim_end_matches("ForRole");
+    Ok(vec![
+        Element::new(list.to_owned()),
+        Element::text("IsTruncated", false),
+    ])
+}
+
+pub(super) fn no_login_profile(request: &Request<'_>, account: &mut Account) -> Reply {
+    Err(IamError::NotFound(
+        "login profile",
+        request.entity(account)?.name.clone(),
+    ))
+}

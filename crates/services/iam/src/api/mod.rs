@@ -1,0 +1,13 @@
+//! The APIs of IAM and STS. IAM's handlers change a copy of the account, and do no I/O.
+
+mod dispatch;
+mod entities;
+mod keys;
+mod policies;
+mod request;
+mod service;
+mod simulate;
+mod sts;
+
+pub use service::IamService;
+pub use sts::StsService;

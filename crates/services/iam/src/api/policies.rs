@@ -1,0 +1,232 @@
+//! Inline policies, attachments, boundaries, and the versions of managed policies. The quotas are AWS's highest.
+
+use quorate_policy::Kind as PolicyKind;
+use quorate_wire::xml::Element;
+
+use crate::account::{Account, check_name};
+use crate::api::request::{Reply, Request, encoded, size_of_policy};
+use crate::error::{IamError, Result, within};
+use crate::model::{Entity, Kind};
+
+pub(super) const MANAGED_SIZE_MAX: usize = 6_144;
+pub(super) const TRUST_SIZE_MAX: usize = 4_096;
+/// Of all inline policies of an entity. This is AWS's quota for roles.
+const INLINE_SIZE_MAX: usize = 10_240;
+
+fn missing(name: &str) -> IamError {
+    IamError::NotFound("policy", name.to_owned())
+}
+
+pub(super) fn put_trust(request: &Request<'_>, account: &mut Account) -> Reply {
+    request.edit(account, |role| {
+        role.trust = request.document("PolicyDocument", PolicyKind::Trust, TRUST_SIZE_MAX)?;
+        Ok(())
+    })
+}
+
+pub(super) fn put_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+    let name = request.params.required("PolicyName")?;
+    check_name(name, 128)?;
+    let document = request.document("PolicyDocument", PolicyKind::Identity, INLINE_SIZE_MAX)?;
+    request.edit(account, |entity| {
+        entity.inline.insert(name.to_owned(), document);
+        within(
+            entity
+                .inline
+                .values()
+                .map(|text| size_of_policy(text))
+                .sum(),
+            "PolicySize",
+            INLINE_SIZE_MAX,
+        )
+    })
+}
+
+pub(super) fn get_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+    let (entity, name) = (
+        request.entity(account)?,
+        request.params.required("PolicyName")?,
+    );
+    let document = entity.inline.get(name).ok_or_else(|| missing(name))?;
+    Ok(vec![
+        Element::text(entity.kind.words().name, &entity.name),
+        Element::text("PolicyName", name),
+        Element::text("PolicyDocument", encoded(document)),
+    ])
+}
+
+pub(super) fn delete_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+    let name = request.params.required("PolicyName")?;
+    request.edit(account, |entity| {
+        entity
+            .inline
+            .remove(name)
+            .map(drop)
+            .ok_or_else(|| missing(name))
+    })
+}
+
+pub(super) fn list_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+    request.page(
+        "PolicyNames",
+        request
+            .entity(account)?
+            .inline
+            .keys()
+            .map(|name| (name, Element::text("member", name))),
+    )
+}
+
+pub(super) fn attach(request: &Request<'_>, account: &mut Account) -> Reply {
+    let arn = account
+        .by_arn(Kind::Policy, request.params.required("PolicyArn")?)?
+        .arn();
+    request.edit(account, |entity| {
+        entity.attached.insert(arn);
+        within(entity.attached.len(), "PoliciesPerEntity", 20)
+    })
+}
+
+pub(super) fn detach(request: &Request<'_>, account: &mut Account) -> Reply {
+    let arn = request.params.required("PolicyArn")?;
+    request.edit(account, |entity| {
+        entity
+            .attached
+            .take(arn)
+            .map(drop)
+            .ok_or_else(|| missing(arn))
+    })
+}
+
+pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Reply {
+    let prefix = format!(":policy{}", request.params.text_or("PathPrefix", "/"));
+    let arns = request
+        .entity(account)?
+        .attached
+        .iter()
+        .filter(|arn| arn.contains(&prefix));
+    let member = |arn: &str| {
+        Element::new("member")
+            .field("PolicyArn", arn)
+            .field_if("PolicyName", arn.rsplit('/').next())
+    };
+    request.page("AttachedPolicies", arns.map(|arn| (arn, member(arn))))
+}
+
+/// Answers with one page.
+pub(super) fn list_holders(request: &Request<'_>, account: &mut Account) -> Reply {
+    let (arn, params) = (request.entity(account)?.arn(), &request.params);
+    let holds = |it: &&Entity| {
+        (it.attached.contains(&arn) && params.admits("PolicyUsageFilter", "PermissionsPolicy"))
+            || (it.boundary.as_ref() == Some(&arn)
+                && params.admits("PolicyUsageFilter", "PermissionsBoundary"))
+    };
+    let list = |name, kind: Kind| {
+        let words = kind.words();
+        let is_wanted = |it: &&Entity| {
+            it.kind == kind
+                && params.admits("EntityFilter", words.noun)
+                && it.path.starts_with(params.text_or("PathPrefix", "/"))
+        };
+        Element::list(name, account.all().filter(is_wanted).filter(holds), |it| {
+            Element::new("member")
+                .field(words.name, &it.name)
+                .field(words.id, &it.id)
+        })
+    };
+    Ok(vec![
+        list("PolicyUsers", Kind::User),
+        list("PolicyGroups", Kind::Group),
+        list("PolicyRoles", Kind::Role),
+        Element::text("IsTruncated", false),
+    ])
+}
+
+pub(super) fn put_boundary(request: &Request<'_>, account: &mut Account) -> Reply {
+    let arn = account
+        .by_arn(
+            Kind::Policy,
+            request.params.required("PermissionsBoundary")?,
+        )?
+        .arn();
+    account.put(Entity {
+        boundary: Some(arn),
+        ..request.own_entity(account)?
+    });
+    Ok(Vec::new())
+}
+
+pub(super) fn delete_boundary(request: &Request<'_>, account: &mut Account) -> Reply {
+    account.put(Entity {
+        boundary: None,
+        ..request.own_entity(account)?
+    });
+    Ok(Vec::new())
+}
+
+fn version(element: &'static str, policy: &Entity, number: u32) -> Element {
+    Element::new(element)
+        .field("VersionId", format!("v{number}"))
+        .field("IsDefaultVersion", number == policy.default_version)
+        .field("CreateDate", policy.versions[&number].0)
+}
+
+fn named_version(request: &Request<'_>, policy: &Entity) -> Result<u32> {
+    let id = request.params.required("VersionId")?;
+    let found = policy
+        .versions
+        .keys()
+        .find(|number| format!("v{number}") == id);
+    found
+        .copied()
+        .ok_or_else(|| IamError::NotFound("policy version", id.to_owned()))
+}
+
+pub(super) fn create_version(request: &Request<'_>, account: &mut Account) -> Reply {
+    let document = request.document("PolicyDocument", PolicyKind::Identity, MANAGED_SIZE_MAX)?;
+    request.edit(account, |policy| {
+        policy.add_version(document, request.params.flag("SetAsDefault")?);
+        within(policy.versions.len(), "VersionsPerPolicy", 5)
+    })?;
+    let policy = request.entity(account)?;
+    Ok(vec![version("PolicyVersion", policy, policy.last_version)])
+}
+
+pub(super) fn get_version(request: &Request<'_>, account: &mut Account) -> Reply {
+    let policy = request.entity(account)?;
+    let number = named_version(request, policy)?;
+    Ok(vec![
+        version("PolicyVersion", policy, number)
+            .field("Document", encoded(&policy.versions[&number].1)),
+    ])
+}
+
+/// The newest comes first.
+pub(super) fn list_versions(request: &Request<'_>, account: &mut Account) -> Reply {
+    let policy = request.entity(account)?;
+    request.page(
+        "Versions",
+        policy
+            .versions
+            .keys()
+            .map(|number| (u32::MAX - number, version("member", policy, *number))),
+    )
+}
+
+pub(super) fn delete_version(request: &Request<'_>, account: &mut Account) -> Reply {
+    request.edit(account, |policy| {
+        let number = named_version(request, policy)?;
+        if number == policy.default_version {
+            return Err(IamError::InUse("make another version the default"));
+        }
+        policy.versions.remove(&number);
+        Ok(())
+    })
+}
+
+pub(super) fn set_default_version(request: &Request<'_>, account: &mut Account) -> Reply {
+    request.edit(account, |policy| {
+        policy.default_version = named_version(request, policy)?;
+        Ok(())
+    })
+}

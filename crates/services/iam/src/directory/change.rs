@@ -1,0 +1,156 @@
+//! Changes of entities: committed in one region, and then copied to the others, whose nodes check logins.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Catalog, CatalogError, Txn, retry};
+
+use crate::account::Account;
+use crate::directory::Directory;
+use crate::error::{Result, within};
+use crate::model::{Entry, Turn};
+
+const TURN: &str = "turn";
+/// Every process of a region holds a copy of the catalog.
+const BYTES_MAX: usize = 8 << 20;
+/// A region that is away for more deletions than this brings the oldest deleted entities back.
+const DELETIONS_KEPT: usize = 5_000;
+const COPY_WAIT: Duration = Duration::from_secs(2);
+const COPY_EVERY: Duration = Duration::from_secs(5);
+
+/// A transaction that fails if another change comes first. The catalog's view is up to date afterwards.
+async fn take_turn(catalog: &Catalog) -> Result<Txn, CatalogError> {
+    Ok(match catalog.read::<Turn>(TURN).await? {
+        Some(turn) => Txn::new().replace(&turn, &Turn(turn.record.0.wrapping_add(1))),
+        None => Txn::new().insert(TURN, &Turn(0)),
+    })
+}
+
+impl Directory {
+    async fn first_available(&self) -> Result<(&Catalog, Txn), CatalogError> {
+        let mut failure = CatalogError::Unavailable("there is no region".into());
+        for catalog in &self.catalogs {
+            match take_turn(catalog).await {
+                Ok(txn) => return Ok((catalog, txn)),
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// Runs `edit` on the newest entities, and stores whatever it has changed.
+    ///
+    /// # Errors
+    /// Those of `edit`; no region has a quorum; the account is full.
+    pub async fn change<T>(&self, edit: impl Fn(&mut Account) -> Result<T>) -> Result<T> {
+        let (answer, has_changed) = retry(|| async {
+            let (catalog, txn) = self.first_available().await?;
+            let before = self.account()?;
+            let mut after = Account::clone(&before);
+            let answer = edit(&mut after)?;
+            let Some(txn) = self.difference(txn, &before, &after)? else {
+                return Result::<_>::Ok((answer, false));
+            };
+            catalog.commit(txn).await?;
+            Ok((answer, true))
+        })
+        .await?;
+        if has_changed {
+            self.copy().await;
+        }
+        Ok(answer)
+    }
+
+    fn difference(&self, mut txn: Txn, before: &Account, after: &Account) -> Result<Option<Txn>> {
+        let differs = |id: &&String| {
+            before.entities.get(*id).map(Arc::as_ptr) != after.entities.get(*id).map(Arc::as_ptr)
+        };
+        let changed = BTreeSet::from_iter(
+            before
+                .entities
+                .keys()
+                .chain(after.entities.keys())
+                .filter(differs),
+        );
+        if changed.is_empty() {
+            return Ok(None);
+        }
+        let bytes = |account: &Account| {
+            serde_json::to_vec(&account.entities)
+                .expect("plain data")
+                .len()
+        };
+        // A full account must still be able to switch a key off, which adds one byte.
+        within(bytes(after), "BytesPerAccount", BYTES_MAX).or_else(|full| {
+            if bytes(after) <= bytes(before) + 1 {
+                Ok(())
+            } else {
+                Err(full)
+            }
+        })?;
+        let state = self.state()?;
+        for id in changed {
+            let earliest = UnixMillis(state.newest.get(id).map_or(0, |entry| entry.stamp.0.0 + 1));
+            let stamp = (UnixMillis::now().max(earliest), rand::random());
+            txn = txn.put(
+                id,
+                &Entry {
+                    stamp,
+                    entity: after.entities.get(id).cloned(),
+                },
+            );
+        }
+        Ok(Some(txn))
+    }
+
+    /// Brings regions that were away up to date, until the future is dropped.
+    pub async fn keep_copying(self: Arc<Self>) {
+        while self.catalogs.len() > 1 {
+            tokio::time::sleep(COPY_EVERY).await;
+            self.copy().await;
+        }
+    }
+
+    pub(super) async fn copy(&self) {
+        for catalog in &self.catalogs {
+            let copy = retry(|| async {
+                if !self.lacking(catalog, Txn::new())?.is_empty() {
+                    catalog
+                        .commit(self.lacking(catalog, take_turn(catalog).await?)?)
+                        .await?;
+                }
+                Ok::<_, CatalogError>(())
+            });
+            let outcome = tokio::time::timeout(COPY_WAIT, copy).await;
+            if !matches!(outcome, Ok(Ok(()))) {
+                tracing::warn!(
+                    ?outcome,
+                    "a region lacks the latest changes of IAM, and gets them when it answers"
+                );
+            }
+        }
+    }
+
+    /// Adds the writes that give a catalog the newest entries, without the oldest marks of deletions.
+    fn lacking(&self, catalog: &Catalog, mut txn: Txn) -> Result<Txn, CatalogError> {
+        let mut newest = Vec::from_iter(self.state()?.newest.clone());
+        newest.sort_by_key(|(_, entry)| std::cmp::Reverse(entry.stamp));
+        let mut deletions = 0;
+        for (id, entry) in newest {
+            deletions += usize::from(entry.entity.is_none());
+            let is_forgotten = entry.entity.is_none() && deletions > DELETIONS_KEPT;
+            match catalog
+                .view()
+                .read::<Entry>(&id)?
+                .map(|own| own.record.stamp)
+            {
+                Some(_) if is_forgotten => txn = txn.discard::<Entry>(&id),
+                own if !is_forgotten && own < Some(entry.stamp) => txn = txn.put(&id, &entry),
+                _ => {}
+            }
+        }
+        Ok(txn)
+    }
+}

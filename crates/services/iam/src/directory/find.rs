@@ -1,0 +1,226 @@
+//! From an access key id to its secret and rights. Each signed request asks, so parsed policies are kept until IAM changes.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use quorate_base::{AccountId, Revision, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Mirror};
+use quorate_policy::Rights;
+use quorate_wire::sigv4::Secret;
+
+use crate::account::Account;
+use crate::error::{IamError, Result};
+use crate::model::{AccessKeyRecord, Entity, Entry, Kind};
+use crate::session::Session;
+
+const CACHED_MAX: usize = 1_024;
+
+/// A key that can sign.
+pub struct AccessKey {
+    /// The access key id.
+    pub id: String,
+    /// The secret that requests are signed with.
+    pub secret: Secret,
+    /// The account that owns the key.
+    pub account: AccountId,
+    pub(crate) rights: Rights,
+    pub(crate) session: Option<Session>,
+}
+
+impl AccessKey {
+    /// An administrator's key that nobody has stored, for the mode for tests.
+    #[must_use]
+    pub fn unchecked(id: &str, account: &AccountId) -> Arc<AccessKey> {
+        Arc::new(AccessKey {
+            id: id.to_owned(),
+            secret: Secret::new(""),
+            account: account.clone(),
+            rights: Rights::root(account.as_str()),
+            session: None,
+        })
+    }
+}
+
+/// Finds keys in the local views of some catalogs, and changes entities in them.
+pub struct Directory {
+    pub(super) catalogs: Vec<Catalog>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct Followed {
+    revision: Revision,
+    entries: Mirror<Entry>,
+    administrators: Mirror<AccessKeyRecord>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    regions: Vec<Followed>,
+    /// The newest entry of each entity.
+    pub(super) newest: BTreeMap<String, Entry>,
+    pub(super) account: Arc<Account>,
+    /// By token, or else by id.
+    cached: HashMap<String, Arc<AccessKey>>,
+}
+
+impl Directory {
+    /// Changes go to the first of the catalogs that answers.
+    #[must_use]
+    pub fn new(catalogs: Vec<Catalog>) -> Directory {
+        let regions = catalogs.iter().map(|_| Followed::default()).collect();
+        Directory {
+            catalogs,
+            state: Mutex::new(State {
+                regions,
+                ..State::default()
+            }),
+        }
+    }
+
+    pub(super) fn state(&self) -> Result<MutexGuard<'_, State>, CatalogError> {
+        let mut state = self.state.lock().expect("no holder panics");
+        for (at, catalog) in self.catalogs.iter().enumerate() {
+            let (view, region) = (catalog.view(), &mut state.regions[at]);
+            let revision = view.revision();
+            if region.revision != revision {
+                let changed = [
+                    region.entries.refresh(view),
+                    region.administrators.refresh(view),
+                ];
+                if changed != [Ok(false), Ok(false)] {
+                    state.merge();
+                }
+                changed.into_iter().try_for_each(|read| read.map(drop))?;
+                state.regions[at].revision = revision;
+            }
+        }
+        Ok(state)
+    }
+
+    /// The entities, possibly a moment old.
+    pub(crate) fn account(&self) -> Result<Arc<Account>> {
+        Ok(self.state()?.account.clone())
+    }
+
+    /// The key with this id and session token.
+    ///
+    /// # Errors
+    /// It is unknown, inactive or expired.
+    pub fn find(&self, id: &str, token: Option<&str>) -> Result<Arc<AccessKey>> {
+        let (mut state, name) = (self.state()?, token.unwrap_or(id));
+        let cached = state
+            .cached
+            .get(name)
+            .filter(|key| key.id == id && key.session.is_some() == token.is_some());
+        let key = match cached {
+            Some(key) => key.clone(),
+            None => {
+                let key = Arc::new(match token {
+                    Some(token) => state.temporary(id, token).ok_or(IamError::UnknownToken)?,
+                    None => state.lasting(id).ok_or(IamError::UnknownKey)?,
+                });
+                if state.cached.len() >= CACHED_MAX {
+                    state.cached.clear();
+                }
+                state.cached.insert(name.to_owned(), key.clone());
+                key
+            }
+        };
+        if key
+            .session
+            .as_ref()
+            .is_some_and(|session| session.until <= UnixMillis::now())
+        {
+            return Err(IamError::Expired);
+        }
+        Ok(key)
+    }
+
+    /// The secret that signs a session's token; none if its issuer is not known.
+    pub(crate) fn signing_secret(&self, session: &Session) -> Result<Option<String>> {
+        Ok(self.state()?.signing_secret(session).map(str::to_owned))
+    }
+}
+
+impl State {
+    fn merge(&mut self) {
+        self.cached.clear();
+        self.newest.clear();
+        for stored in self.regions.iter().flat_map(|region| region.entries.iter()) {
+            if self
+                .newest
+                .get(&stored.id)
+                .is_none_or(|known| known.stamp < stored.record.stamp)
+            {
+                self.newest.insert(stored.id.clone(), stored.record.clone());
+            }
+        }
+        let entities = self
+            .newest
+            .iter()
+            .filter_map(|(id, entry)| Some((id.clone(), entry.entity.clone()?)));
+        self.account = Arc::new(Account {
+            entities: entities.collect(),
+        });
+    }
+
+    fn administrator(&self, id: &str) -> Option<&AccessKeyRecord> {
+        self.regions
+            .iter()
+            .find_map(|region| Some(&region.administrators.get(id)?.record))
+    }
+
+    fn user(&self, key: &str) -> Option<&Entity> {
+        self.account
+            .holder_of(key)
+            .filter(|user| user.keys[key].is_active)
+    }
+
+    fn lasting(&self, id: &str) -> Option<AccessKey> {
+        let (secret, rights) = match self.administrator(id) {
+            Some(record) => (&record.secret, Rights::root(record.account.as_str())),
+            None => self
+                .user(id)
+                .map(|user| (&user.keys[id].secret, self.account.rights_of(user)))?,
+        };
+        Some(AccessKey {
+            id: id.to_owned(),
+            secret: Secret::new(secret.clone()),
+            account: rights.account.parse().ok()?,
+            rights,
+            session: None,
+        })
+    }
+
+    fn issuer(&self, session: &Session) -> Option<&Entity> {
+        match session.name {
+            Some(_) => self.account.get(Kind::Role, &session.issuer).ok(),
+            None => self.user(&session.issuer),
+        }
+    }
+
+    fn signing_secret(&self, session: &Session) -> Option<&str> {
+        match self.issuer(session) {
+            Some(entity) => Some(&entity.session_secret),
+            None => Some(&self.administrator(&session.issuer)?.secret),
+        }
+    }
+
+    fn temporary(&self, id: &str, token: &str) -> Option<AccessKey> {
+        let (session, secret) = Session::open(token, |session| {
+            self.signing_secret(session).filter(|_| session.key == id)
+        })?;
+        let rights = match self.issuer(&session) {
+            Some(entity) => session.rights(&self.account, entity),
+            None => Rights::root(self.administrator(&session.issuer)?.account.as_str()),
+        };
+        Some(AccessKey {
+            id: id.to_owned(),
+            secret: Secret::new(secret),
+            account: rights.account.parse().ok()?,
+            rights,
+            session: Some(session),
+        })
+    }
+}

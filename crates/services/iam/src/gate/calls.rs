@@ -1,0 +1,298 @@
+//! A call of one of Quorate's own services.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::header::USER_AGENT;
+use http::{HeaderMap, Response, StatusCode};
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{Boxed, RegionName, UnixMillis};
+use quorate_cloudtrail::{Class, Event, Trail};
+use quorate_control::Catalog;
+use quorate_policy::{Circumstances, Need, Rights};
+use quorate_wire::access::{Depth, Effect, Operation};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::protocol::Protocol;
+use quorate_wire::service::{Call, Service};
+
+use crate::directory::{AccessKey, Directory};
+
+/// Of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
+const JUDGED_BYTES_MAX: usize = 512 << 10;
+const TEXT_BYTES_MAX: usize = 4_096;
+
+/// The setting `policies`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Enforcement {
+    /// A call that the policies do not allow is refused.
+    Enforce,
+    /// It is carried out, logged and recorded.
+    Log,
+    /// No call is judged.
+    Off,
+}
+
+/// A key whose signature holds, and the way by which its call came.
+#[derive(Clone)]
+pub struct Caller {
+    /// The key.
+    pub key: Arc<AccessKey>,
+    /// The client's address.
+    pub source: Option<IpAddr>,
+    /// Whether the call came over TLS.
+    pub is_secure: bool,
+}
+
+impl Caller {
+    pub(super) fn circumstances<'a>(
+        &self,
+        region: &'a str,
+        headers: &'a HeaderMap,
+    ) -> Circumstances<'a> {
+        Circumstances {
+            now_s: UnixMillis::now().seconds(),
+            region,
+            source: self.source,
+            is_secure: self.is_secure,
+            user_agent: headers
+                .get(USER_AGENT)
+                .and_then(|agent| agent.to_str().ok()),
+        }
+    }
+}
+
+/// Judges and records calls.
+pub struct Gate {
+    /// The keys.
+    pub directory: Arc<Directory>,
+    /// The records.
+    pub trail: Arc<Trail>,
+    enforcement: Enforcement,
+    records_data: bool,
+    first_region: RegionName,
+}
+
+/// A call, as far as it is judged and recorded.
+pub(super) struct Case<'a> {
+    pub(super) key: &'a AccessKey,
+    pub(super) service: &'a str,
+    pub(super) operation: Operation,
+    pub(super) circumstances: Circumstances<'a>,
+    pub(super) needs: Result<Vec<Need>, FrontDoorError>,
+    pub(super) request_id: &'a str,
+    /// The call, if its parameters may be recorded.
+    pub(super) call: Option<&'a Call>,
+}
+
+impl Gate {
+    /// A gate for at least one region. With `records_data`, changes of items and SQL statements leave records too.
+    #[must_use]
+    pub fn start(
+        regions: Vec<(RegionName, Catalog)>,
+        enforcement: Enforcement,
+        records_data: bool,
+    ) -> Arc<Gate> {
+        let directory = Arc::new(Directory::new(
+            regions.iter().map(|(_, catalog)| catalog.clone()).collect(),
+        ));
+        tokio::spawn(directory.clone().keep_copying());
+        Arc::new(Gate {
+            directory,
+            first_region: regions[0].0.clone(),
+            trail: Arc::new(Trail::start(regions)),
+            enforcement,
+            records_data,
+        })
+    }
+
+    /// Whether the mode for tests refuses an unknown key: it has the form of IAM's keys, and policies are enforced.
+    #[must_use]
+    pub fn refuses_in_tests(&self, id: &str) -> bool {
+        self.enforcement == Enforcement::Enforce
+            && (id.starts_with("AKIA") || id.starts_with("ASIA"))
+    }
+
+    fn judges(&self, rights: &Rights) -> bool {
+        self.enforcement != Enforcement::Off && !rights.is_root()
+    }
+
+    fn records(&self, operation: &Operation) -> bool {
+        operation.effect == Effect::Change
+            || (self.records_data && operation.effect == Effect::DataChange)
+    }
+
+    /// The service's answer, or a refusal in its protocol.
+    pub fn call<'a>(
+        &'a self,
+        caller: &'a Caller,
+        service: &'a dyn Service,
+        call: Call,
+    ) -> Boxed<'a, Response<Bytes>> {
+        let operation = service
+            .operation(&call)
+            .unwrap_or_else(|| Operation::new("Unknown", Effect::DataRead));
+        let rights = &caller.key.rights;
+        if !self.judges(rights) && !self.records(&operation) {
+            return service.call(call);
+        }
+        Box::pin(async move {
+            let depth = if rights.reads_request() {
+                Depth::Keys
+            } else {
+                Depth::Resources
+            };
+            let decided = self.decide(&Case {
+                key: &caller.key,
+                service: service.signing_name(),
+                operation,
+                needs: service.needs(&call, depth).await,
+                circumstances: caller.circumstances(call.region.as_str(), &call.headers),
+                request_id: &call.request_id,
+                call: Some(&call),
+            });
+            match decided {
+                Err(error) => refuse(service, &call, error),
+                Ok(None) => service.call(call).await,
+                Ok(Some(event)) => {
+                    let answer = service.call(call).await;
+                    let event = event.answered(answer.status(), answer.headers(), answer.body());
+                    Box::pin(self.trail.keep(&event)).await;
+                    answer
+                }
+            }
+        })
+    }
+
+    /// Judges `quorate:OPERATION`, for which AWS has no call. It is recorded before it is done: a fault may take the catalog away.
+    ///
+    /// # Errors
+    /// The policies refuse it.
+    pub async fn permit(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        detail: &str,
+    ) -> Result<(), FrontDoorError> {
+        let headers = HeaderMap::new();
+        let decided = self.decide(&Case {
+            key: &caller.key,
+            service: "quorate",
+            needs: Ok(vec![Need::new(format!("quorate:{}", operation.name), "*")]),
+            operation,
+            circumstances: caller.circumstances(self.first_region.as_str(), &headers),
+            request_id: "",
+            call: None,
+        })?;
+        if let Some(mut event) = decided {
+            event.remark("detail", detail);
+            self.trail.keep(&event).await;
+        }
+        Ok(())
+    }
+
+    /// Records a refusal. For a call that may go on, it returns the record that its answer is to complete.
+    pub(super) fn decide(&self, case: &Case<'_>) -> Result<Option<Event>, FrontDoorError> {
+        let verdict = if self.judges(&case.key.rights) {
+            case.verdict()
+        } else {
+            Ok(())
+        };
+        let is_recorded = self.records(&case.operation);
+        match verdict {
+            Err(error) if self.enforcement == Enforcement::Enforce => {
+                self.trail.note(&case.event().refused(&error));
+                Err(error)
+            }
+            Err(error) if case.needs.is_ok() => {
+                tracing::warn!(why = ?error.message, "policies would refuse a call");
+                let mut event = case.event();
+                event.remark("wouldBeDenied", &error.message);
+                if !is_recorded {
+                    event.class = Class::Refusal;
+                }
+                Ok(Some(event))
+            }
+            _ => Ok(is_recorded.then(|| case.event())),
+        }
+    }
+}
+
+impl Case<'_> {
+    fn verdict(&self) -> Result<(), FrontDoorError> {
+        let (needs, rights) = (self.needs.as_ref().map_err(Clone::clone)?, &self.key.rights);
+        let denied = |message| FrontDoorError {
+            status: StatusCode::FORBIDDEN,
+            code: "AccessDenied",
+            message,
+        };
+        let bytes = |need: &Need| {
+            need.resource.len()
+                + need
+                    .keys
+                    .iter()
+                    .map(|(_, value)| value.len() + 1)
+                    .sum::<usize>()
+        };
+        let is_long = |need: &Need| {
+            need.keys
+                .iter()
+                .map(|(_, value)| value)
+                .chain([&need.resource])
+                .any(|text| text.len() > TEXT_BYTES_MAX)
+        };
+        let why = if needs.is_empty() {
+            "Quorate has no rule for this action"
+        } else if needs.iter().map(bytes).sum::<usize>() > JUDGED_BYTES_MAX
+            || needs.iter().any(is_long)
+        {
+            "the request's names and keys are too large to be judged"
+        } else {
+            let judged = needs
+                .iter()
+                .try_for_each(|need| rights.judge(need, &self.circumstances));
+            return judged.map_err(|denial| denied(denial.to_string()));
+        };
+        Err(denied(format!(
+            "User: {} is not authorized to perform: {}:{:.128} because {why}",
+            rights.arn, self.service, self.operation.name
+        )))
+    }
+
+    fn event(&self) -> Event {
+        let event = Event::new(
+            self.service,
+            &self.operation,
+            &self.circumstances,
+            self.request_id,
+        )
+        .by(&self.key.id, Some(&self.key.rights))
+        .on(self.needs.as_deref().unwrap_or_default());
+        self.call.into_iter().fold(event, Event::with_parameters)
+    }
+}
+
+/// JSON protocols have a longer code for a denial, and those with a target have the status 400.
+pub(super) fn in_protocol(service: &str, call: &Call, mut error: FrontDoorError) -> FrontDoorError {
+    if error.code == "AccessDenied"
+        && service != "monitoring"
+        && Protocol::of(service, &call.target, &call.headers) == Protocol::Json
+    {
+        error.code = "AccessDeniedException";
+        if call.headers.contains_key("x-amz-target") {
+            error.status = StatusCode::BAD_REQUEST;
+        }
+    }
+    error
+}
+
+fn refuse(service: &dyn Service, call: &Call, error: FrontDoorError) -> Response<Bytes> {
+    let name = service.signing_name();
+    let error = in_protocol(name, call, error);
+    if service.has_several_protocols() {
+        return Protocol::of(name, &call.target, &call.headers).error(&call.request_id, &error);
+    }
+    service.refuse(&call.request_id, &error)
+}

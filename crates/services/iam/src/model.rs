@@ -1,0 +1,210 @@
+//! The records of keys, users, groups, roles and managed policies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{AccountId, UnixMillis};
+use quorate_control::Record;
+
+/// An administrator's key. Id in the catalog: the access key id.
+///
+/// Older releases give all rights to each key of this table, so a limited key is never stored here.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct AccessKeyRecord {
+    /// The secret access key, as it is: signatures are computed from it.
+    pub secret: String,
+    /// Whose key it is.
+    pub account: AccountId,
+    /// When it was made.
+    pub created_at: UnixMillis,
+}
+
+impl Record for AccessKeyRecord {
+    const TABLE: &'static str = "iam/access-key";
+    const VERSION: u32 = 1;
+}
+
+/// An entity, or the mark of its deletion. Id in the catalog: [`Kind::key`]. Between regions the higher stamp wins.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    /// The time of the change, and a random number that breaks ties.
+    pub(crate) stamp: (UnixMillis, u32),
+    pub(crate) entity: Option<Arc<Entity>>,
+}
+
+impl Record for Entry {
+    const TABLE: &'static str = "iam/entity";
+    const VERSION: u32 = 1;
+}
+
+/// Every change of entities rewrites this one record, so that two changes in a region never overlap.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Turn(pub(crate) u32);
+
+impl Record for Turn {
+    const TABLE: &'static str = "iam/turn";
+    const VERSION: u32 = 1;
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Kind {
+    #[default]
+    User,
+    Group,
+    Role,
+    Policy,
+}
+
+/// The API's words for a kind of entity.
+pub(crate) struct Words {
+    pub(crate) noun: &'static str,
+    pub(crate) plural: &'static str,
+    pub(crate) in_arn: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) id: &'static str,
+    id_prefix: &'static str,
+}
+
+impl Kind {
+    pub(crate) fn words(self) -> Words {
+        let [noun, plural, in_arn, name, id, id_prefix] = match self {
+            Kind::User => ["User", "Users", "user", "UserName", "UserId", "AIDA"],
+            Kind::Group => ["Group", "Groups", "group", "GroupName", "GroupId", "AGPA"],
+            Kind::Role => ["Role", "Roles", "role", "RoleName", "RoleId", "AROA"],
+            Kind::Policy => [
+                "Policy",
+                "Policies",
+                "policy",
+                "PolicyName",
+                "PolicyId",
+                "ANPA",
+            ],
+        };
+        Words {
+            noun,
+            plural,
+            in_arn,
+            name,
+            id,
+            id_prefix,
+        }
+    }
+
+    /// Names do not differ by case.
+    pub(crate) fn key(self, name: &str) -> String {
+        format!("{}/{}", self.words().in_arn, name.to_ascii_lowercase())
+    }
+}
+
+/// A user, group, role or managed policy. The fields of the other kinds stay empty.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Entity {
+    pub(crate) kind: Kind,
+    /// Twelve digits, or `aws`.
+    pub(crate) account: String,
+    pub(crate) name: String,
+    pub(crate) path: String,
+    pub(crate) id: String,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) description: Option<String>,
+    pub(crate) tags: BTreeMap<String, String>,
+    /// Documents by their names.
+    pub(crate) inline: BTreeMap<String, String>,
+    /// ARNs of managed policies.
+    pub(crate) attached: BTreeSet<String>,
+    pub(crate) boundary: Option<String>,
+    /// Signs its session tokens. No client ever sees it.
+    pub(crate) session_secret: String,
+    /// The ids of a user's groups.
+    pub(crate) groups: BTreeSet<String>,
+    pub(crate) keys: BTreeMap<String, Key>,
+    /// A role's trust policy.
+    pub(crate) trust: String,
+    pub(crate) session_s_max: u64,
+    /// A policy's documents, by their numbers.
+    pub(crate) versions: BTreeMap<u32, (UnixMillis, String)>,
+    pub(crate) default_version: u32,
+    pub(crate) last_version: u32,
+}
+
+/// A user's access key.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Key {
+    pub(crate) secret: String,
+    pub(crate) is_active: bool,
+    pub(crate) created_at: UnixMillis,
+}
+
+impl Entity {
+    pub(crate) fn new(kind: Kind, account: &str, path: &str, name: &str) -> Entity {
+        Entity {
+            kind,
+            account: account.to_owned(),
+            name: name.to_owned(),
+            path: path.to_owned(),
+            id: generate_id(kind.words().id_prefix, 17),
+            created_at: UnixMillis::now(),
+            session_secret: generate_key().1,
+            session_s_max: 3_600,
+            ..Entity::default()
+        }
+    }
+
+    pub(crate) fn arn(&self) -> String {
+        format!(
+            "arn:aws:iam::{}:{}{}{}",
+            self.account,
+            self.kind.words().in_arn,
+            self.path,
+            self.name
+        )
+    }
+
+    pub(crate) fn add_version(&mut self, document: String, is_default: bool) {
+        self.last_version += 1;
+        self.versions
+            .insert(self.last_version, (UnixMillis::now(), document));
+        if is_default {
+            self.default_version = self.last_version;
+        }
+    }
+
+    /// Returns the new key's id.
+    pub(crate) fn add_key(&mut self) -> String {
+        let (id, secret) = generate_key();
+        self.keys.insert(
+            id.clone(),
+            Key {
+                secret,
+                is_active: true,
+                created_at: UnixMillis::now(),
+            },
+        );
+        id
+    }
+}
+
+/// The id and the secret of a new access key, in AWS's form.
+#[must_use]
+pub fn generate_key() -> (String, String) {
+    (
+        generate_id("AKIA", 16),
+        pick(
+            b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/",
+            40,
+        ),
+    )
+}
+
+pub(crate) fn generate_id(prefix: &str, length: usize) -> String {
+    prefix.to_owned() + &pick(b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", length)
+}
+
+fn pick(from: &[u8], count: usize) -> String {
+    (0..count)
+        .map(|_| char::from(from[rand::random_range(0..from.len())]))
+        .collect()
+}

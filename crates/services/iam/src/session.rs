@@ -1,0 +1,131 @@
+//! Temporary keys. Nothing is stored: the token carries the session, and its issuer's secret signs it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use hmac::{Hmac, Mac};
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+use subtle::ConstantTimeEq;
+
+use quorate_base::UnixMillis;
+use quorate_policy::Rights;
+
+use crate::account::{Account, named};
+use crate::model::{Entity, generate_id};
+
+const PREFIX: &str = "q1.";
+pub(crate) const TOKEN_BYTES_MAX: usize = 6_144;
+
+/// The claims of a token. A release that does not know a claim refuses the token, because a claim may narrow it.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Session {
+    pub(crate) key: String,
+    /// The name of the role, or else the id of the key that called `GetSessionToken`.
+    pub(crate) issuer: String,
+    /// `RoleSessionName`. None for `GetSessionToken`.
+    pub(crate) name: Option<String>,
+    pub(crate) from: UnixMillis,
+    pub(crate) until: UnixMillis,
+    pub(crate) policy: Option<String>,
+    pub(crate) arns: Vec<String>,
+    pub(crate) tags: BTreeMap<String, String>,
+    /// The tags that go on to the next role, in small letters.
+    pub(crate) transitive: BTreeSet<String>,
+    pub(crate) source: Option<String>,
+}
+
+fn mac(secret: &str, purpose: &str, text: &str) -> Vec<u8> {
+    let mac =
+        Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
+    mac.chain_update(purpose)
+        .chain_update(text)
+        .finalize()
+        .into_bytes()
+        .to_vec()
+}
+
+impl Session {
+    pub(crate) fn begin(issuer: &str, seconds: u64) -> Session {
+        let from = UnixMillis::now();
+        Session {
+            key: generate_id("ASIA", 16),
+            issuer: issuer.to_owned(),
+            from,
+            until: UnixMillis(from.0 + seconds * 1_000),
+            ..Session::default()
+        }
+    }
+
+    pub(crate) fn token(&self, secret: &str) -> String {
+        let claims = URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).expect("plain data"));
+        format!(
+            "{PREFIX}{claims}.{}",
+            URL_SAFE_NO_PAD.encode(mac(secret, "token ", &claims))
+        )
+    }
+
+    pub(crate) fn secret_key(&self, secret: &str) -> String {
+        STANDARD.encode(&mac(secret, "secret ", &self.key)[..30])
+    }
+
+    /// The session with its secret key, if the issuer that the token names has signed it.
+    pub(crate) fn open<'a>(
+        token: &str,
+        secret_of: impl FnOnce(&Session) -> Option<&'a str>,
+    ) -> Option<(Session, String)> {
+        let (claims, signature) = token
+            .strip_prefix(PREFIX)
+            .filter(|_| token.len() <= TOKEN_BYTES_MAX)?
+            .split_once('.')?;
+        let session: Session =
+            serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
+        let secret = secret_of(&session)?;
+        let is_signed =
+            mac(secret, "token ", claims).ct_eq(&URL_SAFE_NO_PAD.decode(signature).ok()?);
+        let key = session.secret_key(secret);
+        bool::from(is_signed).then_some((session, key))
+    }
+
+    /// The rights of this session of a user or a role, by that entity's present policies.
+    pub(crate) fn rights(&self, account: &Account, entity: &Entity) -> Rights {
+        let mut entity = entity.clone();
+        entity.tags.retain(|own, _| {
+            !self
+                .tags
+                .keys()
+                .any(|given| given.eq_ignore_ascii_case(own))
+        });
+        entity.tags.extend(self.tags.clone());
+        let mut rights = account.rights_of(&entity);
+        if let Some(name) = &self.name {
+            rights.arn = format!(
+                "arn:aws:sts::{}:assumed-role/{}/{name}",
+                entity.account, entity.name
+            );
+            rights.id = format!("{}:{name}", entity.id);
+        }
+        rights.session.extend(
+            self.policy
+                .iter()
+                .map(|document| named("given to AssumeRole".into(), document)),
+        );
+        rights
+            .session
+            .extend(self.arns.iter().map(|arn| account.managed(arn)));
+        rights
+            .keys
+            .push(("aws:TokenIssueTime".into(), self.from.to_iso8601()));
+        rights
+            .keys
+            .push(("aws:MultiFactorAuthPresent".into(), "false".into()));
+        rights.keys.extend(
+            self.source
+                .clone()
+                .map(|source| ("aws:SourceIdentity".into(), source)),
+        );
+        rights
+    }
+}

@@ -1,0 +1,145 @@
+//! `quorate keys`: a user, its policy and its key in one step.
+
+use serde_json::json;
+
+use quorate_base::{AccountId, UnixMillis};
+use quorate_policy::{Kind as PolicyKind, Policy};
+
+use crate::account::Account;
+use crate::error::{Result, require};
+use crate::managed::READS;
+use crate::model::{Entity, Kind, generate_id};
+
+/// A user on this path goes with its last key.
+const PATH: &str = "/quorate-keys/";
+const ITEM_WRITES: &str = "dynamodb:BatchWriteItem dynamodb:ConditionCheckItem dynamodb:DeleteItem dynamodb:PartiQL* dynamodb:PutItem dynamodb:UpdateItem";
+
+/// The rights of a new key.
+#[derive(Debug, Default)]
+pub struct Limits {
+    /// It changes nothing.
+    pub is_read_only: bool,
+    /// Prefixes of actions, as in `rds`.
+    pub services: Vec<String>,
+    /// DynamoDB tables whose items it reaches.
+    pub tables: Vec<String>,
+}
+
+/// A user's key.
+pub struct UserKey {
+    /// The access key id.
+    pub id: String,
+    /// The secret access key.
+    pub secret: String,
+    /// The user's name.
+    pub user: String,
+    /// The user's account.
+    pub account: String,
+    /// When it was made.
+    pub created_at: UnixMillis,
+}
+
+impl Limits {
+    fn document(&self, account: &AccountId) -> Result<String> {
+        let reads = |prefix: &str| {
+            Vec::from_iter(
+                READS
+                    .iter()
+                    .flat_map(|list| list.split_whitespace())
+                    .filter(|action| action.starts_with(prefix)),
+            )
+        };
+        let allow = |actions: &[&str], resources: &[&str]| json!({ "Effect": "Allow", "Action": actions, "Resource": resources });
+        let mut statements = Vec::new();
+        for service in &self.services {
+            let all = format!("{service}:*");
+            let actions = if self.is_read_only {
+                reads(&format!("{service}:"))
+            } else {
+                vec![all.as_str()]
+            };
+            require(
+                !actions.is_empty(),
+                &format!("{service} has no actions that only read"),
+            )?;
+            statements.push(allow(&actions, &["*"]));
+        }
+        for table in &self.tables {
+            let is_name = (3..=255).contains(&table.len())
+                && table
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+            require(
+                is_name,
+                "a table's name has 3 to 255 letters, digits and `_.-`",
+            )?;
+            let (arn, mut actions) = (
+                format!("arn:aws:dynamodb:*:{account}:table/{table}"),
+                reads("dynamodb:"),
+            );
+            actions.extend(ITEM_WRITES.split(' ').filter(|_| !self.is_read_only));
+            statements.push(allow(&actions, &[&arn, &format!("{arn}/*")]));
+        }
+        if statements.is_empty() {
+            statements.push(allow(&reads(""), &["*"]));
+        }
+        let document = json!({ "Version": "2012-10-17", "Statement": statements }).to_string();
+        Policy::parse(&document, PolicyKind::Identity)?;
+        Ok(document)
+    }
+}
+
+fn describe(user: &Entity, id: &str) -> UserKey {
+    let key = &user.keys[id];
+    UserKey {
+        id: id.to_owned(),
+        secret: key.secret.clone(),
+        user: user.name.clone(),
+        account: user.account.clone(),
+        created_at: key.created_at,
+    }
+}
+
+impl Account {
+    /// Adds a user with these limits, and gives it a key.
+    ///
+    /// # Errors
+    /// A name is not valid, or is taken.
+    pub fn add_limited_key(
+        &mut self,
+        account: &AccountId,
+        name: Option<&str>,
+        limits: &Limits,
+    ) -> Result<UserKey> {
+        let name = name.map_or_else(|| generate_id("key-", 8).to_lowercase(), str::to_owned);
+        let mut user = Entity::new(Kind::User, account.as_str(), PATH, &name);
+        user.inline
+            .insert("limits".into(), limits.document(account)?);
+        let id = user.add_key();
+        let key = describe(&user, &id);
+        self.insert(user)?;
+        Ok(key)
+    }
+
+    /// The keys of all users.
+    #[must_use]
+    pub fn user_keys(&self) -> Vec<UserKey> {
+        self.all()
+            .flat_map(|user| user.keys.keys().map(move |id| describe(user, id)))
+            .collect()
+    }
+
+    /// False if no user has this key.
+    pub fn remove_key(&mut self, id: &str) -> bool {
+        let Some(mut user) = self.holder_of(id).cloned() else {
+            return false;
+        };
+        user.keys.remove(id);
+        if user.path == PATH && user.keys.is_empty() {
+            self.remove(&user);
+        } else {
+            self.put(user);
+        }
+        true
+    }
+}

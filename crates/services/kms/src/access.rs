@@ -1,0 +1,144 @@
+//! A key's policy and its grants, which are judged together as one policy.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_wire::access::{Malformed, Policy, PolicyKind};
+
+/// It never changes, so that it is parsed once.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Access {
+    /// As the user wrote it.
+    pub(crate) policy: String,
+    /// By their ids.
+    pub(crate) grants: BTreeMap<String, Grant>,
+    #[serde(skip)]
+    parsed: OnceLock<Arc<Policy>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Grant {
+    pub(crate) name: String,
+    pub(crate) grantee: String,
+    pub(crate) retiring: Option<String>,
+    pub(crate) operations: Vec<String>,
+    pub(crate) constraint: Option<Constraint>,
+    pub(crate) created_at: UnixMillis,
+}
+
+/// A grant's `Constraints`, under AWS's names.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Constraint {
+    EncryptionContextEquals(BTreeMap<String, String>),
+    EncryptionContextSubset(BTreeMap<String, String>),
+}
+
+impl Access {
+    pub(crate) fn new(
+        policy: String,
+        grants: BTreeMap<String, Grant>,
+    ) -> Result<Arc<Access>, Malformed> {
+        Policy::parse(&policy, PolicyKind::Key)?;
+        let access = Access {
+            policy,
+            grants,
+            parsed: OnceLock::new(),
+        };
+        Policy::parse(&access.document(), PolicyKind::Key)?;
+        Ok(Arc::new(access))
+    }
+
+    pub(crate) fn judged(&self) -> Arc<Policy> {
+        self.parsed
+            .get_or_init(|| Arc::new(Policy::stored(&self.document(), PolicyKind::Key)))
+            .clone()
+    }
+
+    fn document(&self) -> String {
+        let Ok(mut document @ Value::Object(_)) = serde_json::from_str(&self.policy) else {
+            // The evaluator says what is wrong with it.
+            return self.policy.clone();
+        };
+        let own = match document["Statement"].take() {
+            Value::Array(statements) => statements,
+            single => vec![single],
+        };
+        document["Statement"] = own
+            .into_iter()
+            .chain(self.grants.values().flat_map(Grant::statements))
+            .collect();
+        document.to_string()
+    }
+}
+
+fn allow(principal: &str, operation: &str, condition: Value) -> Value {
+    let kind = if principal.ends_with(".amazonaws.com") {
+        "Service"
+    } else {
+        "AWS"
+    };
+    json!({
+        "Effect": "Allow",
+        "Principal": { kind: principal },
+        "Action": format!("kms:{operation}"),
+        "Resource": "*",
+        "Condition": condition,
+    })
+}
+
+impl Grant {
+    fn statements(&self) -> impl Iterator<Item = Value> {
+        self.operations.iter().filter_map(|operation| {
+            let condition = match (operation.as_str(), &self.constraint) {
+                // As statements, these would reach beyond this grant.
+                ("CreateGrant" | "RetireGrant", _) => return None,
+                ("DescribeKey", _) | (_, None) => json!({}),
+                (_, Some(constraint)) => constraint.condition(),
+            };
+            Some(allow(&self.grantee, operation, condition))
+        })
+    }
+
+    /// The policy for `RetireGrant`, on which the key's own has no say.
+    pub(crate) fn retirement(&self, account: &str) -> Arc<Policy> {
+        let may_retire = self
+            .operations
+            .iter()
+            .any(|operation| operation == "RetireGrant");
+        let principals = [
+            Some(account),
+            self.retiring.as_deref(),
+            may_retire.then_some(&self.grantee),
+        ];
+        let statements: Value = principals
+            .into_iter()
+            .flatten()
+            .map(|principal| allow(principal, "RetireGrant", json!({})))
+            .collect();
+        Arc::new(Policy::stored(
+            &json!({ "Statement": statements }).to_string(),
+            PolicyKind::Key,
+        ))
+    }
+}
+
+impl Constraint {
+    fn condition(&self) -> Value {
+        let (Constraint::EncryptionContextEquals(pairs)
+        | Constraint::EncryptionContextSubset(pairs)) = self;
+        let values: Value = pairs
+            .iter()
+            .map(|(name, value)| (format!("kms:EncryptionContext:{name}"), value.clone()))
+            .collect();
+        let mut condition = json!({ "StringEquals": values });
+        if matches!(self, Constraint::EncryptionContextEquals(_)) {
+            condition["ForAllValues:StringEquals"] =
+                json!({ "kms:EncryptionContextKeys": Vec::from_iter(pairs.keys()) });
+        }
+        condition
+    }
+}

@@ -1,0 +1,118 @@
+//! Aliases of keys.
+
+use serde_json::json;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+
+use super::refusal::{Refusal, Reply};
+use super::request::{MANAGED, Request, date};
+use crate::names::Alias;
+
+const ALIASES_OF_KEY_MAX: usize = 50;
+const NAME_BYTES_MAX: usize = 256;
+
+impl Request<'_> {
+    fn alias_name(&self) -> Result<&str, Refusal> {
+        let name: &str = self.required("AliasName")?;
+        let is_valid = name.len() <= NAME_BYTES_MAX
+            && name
+                .strip_prefix("alias/")
+                .is_some_and(|rest| !rest.is_empty() && !rest.starts_with("aws/"))
+            && name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "/_-".contains(c));
+        is_valid.then_some(name).ok_or(Refusal::AliasName)
+    }
+
+    fn alias(&self) -> Result<Stored<Alias>, Refusal> {
+        let name = self.alias_name()?;
+        self.view()
+            .read(name)?
+            .ok_or_else(|| Refusal::NotFound(format!("Alias {} is not found.", self.arn(name))))
+    }
+
+    /// The id of the key that gets an alias, and a transaction that holds the key.
+    fn alias_target(&self) -> Result<(String, Txn), Refusal> {
+        let key = self.living_key("TargetKeyId")?;
+        if self
+            .view()
+            .select(|alias: &Alias| alias.target == key.id)?
+            .len()
+            >= ALIASES_OF_KEY_MAX
+        {
+            return Err(Refusal::Quota(ALIASES_OF_KEY_MAX, "aliases of a key"));
+        }
+        Ok((key.id.clone(), Txn::new().require(&key)))
+    }
+
+    pub(super) async fn create_alias(&self) -> Reply {
+        let (name, now) = (self.alias_name()?, UnixMillis::now());
+        if self.view().revision_of::<Alias>(name).is_some() {
+            return Err(Refusal::AliasExists(self.arn(name)));
+        }
+        let (target, txn) = self.alias_target()?;
+        let alias = Alias {
+            arn: self.arn(name),
+            target,
+            created_at: now,
+            updated_at: now,
+        };
+        self.catalog.commit(txn.insert(name, &alias)).await?;
+        Ok(json!({}))
+    }
+
+    pub(super) async fn update_alias(&self) -> Reply {
+        let (stored, (target, txn)) = (self.alias()?, self.alias_target()?);
+        let alias = Alias {
+            target,
+            updated_at: UnixMillis::now(),
+            ..stored.record.clone()
+        };
+        self.catalog.commit(txn.replace(&stored, &alias)).await?;
+        Ok(json!({}))
+    }
+
+    pub(super) async fn delete_alias(&self) -> Reply {
+        self.catalog
+            .commit(Txn::new().remove(&self.alias()?))
+            .await?;
+        Ok(json!({}))
+    }
+
+    pub(super) fn list_aliases(&self) -> Reply {
+        let key = self
+            .optional("KeyId")?
+            .map(|name| self.any_key(name))
+            .transpose()?;
+        let own = self
+            .view()
+            .list::<Alias>()?
+            .into_iter()
+            .map(|Stored { id, record, .. }| {
+                let shown = json!({
+                    "AliasName": id,
+                    "AliasArn": record.arn,
+                    "TargetKeyId": record.target,
+                    "CreationDate": date(record.created_at),
+                    "LastUpdatedDate": date(record.updated_at),
+                });
+                (id, shown)
+            });
+        // The other endpoint lists managed keys of its own.
+        let managed = MANAGED
+            .into_iter()
+            .filter(|_| !self.is_joined())
+            .map(|name| {
+                (
+                    name.to_owned(),
+                    json!({ "AliasName": name, "AliasArn": self.arn(name), "TargetKeyId": name }),
+                )
+            });
+        let wanted = own.chain(managed).filter(|(_, shown)| {
+            key.as_ref()
+                .is_none_or(|key| shown["TargetKeyId"] == key.id)
+        });
+        self.page("Aliases", wanted)
+    }
+}

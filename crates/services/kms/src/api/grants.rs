@@ -1,0 +1,148 @@
+//! Grants. They count at once, so a grant's token only names it for `RetireGrant`.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use quorate_base::UnixMillis;
+use quorate_control::Stored;
+
+use super::refusal::{Refusal, Reply};
+use super::request::{Request, date};
+use crate::access::{Access, Grant};
+use crate::ciphertext::EncryptionContext;
+use crate::key::KmsKey;
+
+const GRANTS_MAX: usize = 50;
+const GRANT_BYTES_MAX: usize = 4_096;
+const OPERATIONS: &str = "Decrypt Encrypt GenerateDataKey GenerateDataKeyWithoutPlaintext ReEncryptFrom ReEncryptTo CreateGrant \
+    RetireGrant DescribeKey GenerateDataKeyPair GenerateDataKeyPairWithoutPlaintext";
+
+impl Request<'_> {
+    /// By their kinds. Terraform sends the kind that is not meant as an empty map.
+    pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, Refusal> {
+        let mut asked: BTreeMap<String, EncryptionContext> =
+            self.optional("Constraints")?.unwrap_or_default();
+        asked.retain(|_, pairs| !pairs.is_empty());
+        Ok(asked)
+    }
+
+    fn asked_grant(&self) -> Result<Grant, Refusal> {
+        let asked = Some(self.constraints()?).filter(|asked| !asked.is_empty());
+        let constraint = serde_json::from_value(json!(asked)).map_err(|_| {
+            Refusal::Invalid(
+                "Constraints takes either EncryptionContextEquals or EncryptionContextSubset."
+                    .into(),
+            )
+        })?;
+        let grant = Grant {
+            name: self.optional("Name")?.unwrap_or_default(),
+            grantee: self.required("GranteePrincipal")?,
+            retiring: self.optional("RetiringPrincipal")?,
+            operations: self.required("Operations")?,
+            constraint,
+            created_at: UnixMillis::now(),
+        };
+        let is_known = |asked: &String| OPERATIONS.split(' ').any(|known| known == asked);
+        let why = if grant.operations.is_empty() || !grant.operations.iter().all(is_known) {
+            format!("Operations must be some of: {OPERATIONS}.")
+        } else if json!(grant).to_string().len() > GRANT_BYTES_MAX {
+            format!("A grant has at most {GRANT_BYTES_MAX} bytes.")
+        } else if grant
+            .retiring
+            .iter()
+            .chain([&grant.grantee])
+            .any(|name| name.contains('*'))
+            || json!(grant.constraint).to_string().contains("${")
+        {
+            String::from("A grant takes neither wildcards nor policy variables.")
+        } else {
+            return Ok(grant);
+        };
+        Err(Refusal::Invalid(why))
+    }
+
+    async fn set_grants(&self, stored: &Stored<KmsKey>, grants: BTreeMap<String, Grant>) -> Reply {
+        let access = Access::new(stored.record.access.policy.clone(), grants)
+            .map_err(|why| Refusal::Invalid(why.to_string()))?;
+        self.refuse_dry_run()?;
+        self.change(stored, |key| key.access = access).await
+    }
+
+    pub(super) async fn create_grant(&self) -> Reply {
+        let (stored, grant) = (
+            self.enabled_key(&self.key_by_id("KeyId")?.id)?,
+            self.asked_grant()?,
+        );
+        let mut grants = stored.record.access.grants.clone();
+        // A name makes the call safe to repeat.
+        let is_same = |known: &Grant| {
+            !grant.name.is_empty()
+                && *known
+                    == Grant {
+                        created_at: known.created_at,
+                        ..grant.clone()
+                    }
+        };
+        let earlier = grants.iter().find(|(_, known)| is_same(known));
+        let id = earlier.map_or_else(
+            || hex::encode(rand::random::<[u8; 32]>()),
+            |(id, _)| id.clone(),
+        );
+        grants.entry(id.clone()).or_insert(grant);
+        if grants.len() > GRANTS_MAX {
+            return Err(Refusal::Quota(GRANTS_MAX, "grants of a key"));
+        }
+        self.set_grants(&stored, grants).await?;
+        Ok(json!({ "GrantId": id, "GrantToken": format!("{}.{id}", stored.id) }))
+    }
+
+    /// The key and the id of the grant that is to end.
+    pub(super) fn named_grant(&self) -> Result<(Stored<KmsKey>, &str), Refusal> {
+        let token = self
+            .optional::<&str>("GrantToken")?
+            .filter(|_| self.operation == "RetireGrant");
+        let (key, id) = match token.and_then(|token| token.split_once('.')) {
+            Some((key, id)) => (self.any_key(key)?, id),
+            None => (self.key_by_id("KeyId")?, self.required("GrantId")?),
+        };
+        if !key.record.access.grants.contains_key(id) {
+            return Err(Refusal::NotFound(format!("Grant ID {id:.128} not found")));
+        }
+        Ok((key, id))
+    }
+
+    pub(super) async fn end_grant(&self) -> Reply {
+        let (stored, id) = self.named_grant()?;
+        let mut grants = stored.record.access.grants.clone();
+        grants.remove(id);
+        self.set_grants(&stored, grants).await
+    }
+
+    pub(super) fn list_grants(&self) -> Reply {
+        let key = self.key()?.record;
+        let entries = key.access.grants.iter().map(|(id, grant)| {
+            let shown = json!({
+                "KeyId": key.arn,
+                "GrantId": id,
+                "Name": grant.name,
+                "CreationDate": date(grant.created_at),
+                "GranteePrincipal": grant.grantee,
+                "RetiringPrincipal": grant.retiring,
+                "IssuingAccount": format!("arn:aws:iam::{}:root", self.call.account),
+                "Operations": grant.operations,
+                "Constraints": grant.constraint,
+            });
+            (id.clone(), shown)
+        });
+        let filters = ["GrantId", "GranteePrincipal"];
+        self.page(
+            "Grants",
+            entries.filter(|(_, shown)| {
+                filters
+                    .iter()
+                    .all(|name| self.body[name].is_null() || self.body[name] == shown[name])
+            }),
+        )
+    }
+}

@@ -1,0 +1,137 @@
+//! The life of a key: creation, description, state and deletion.
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::Txn;
+
+use super::refusal::{Refusal, Reply};
+use super::request::{MANAGED, Request, date};
+use crate::key::{KeyState, KmsKey, Material, SYMMETRIC, days_after};
+
+/// Every process of a region holds a copy of the catalog.
+const KEYS_MAX: usize = 2_000;
+const DESCRIPTION_CHARS_MAX: usize = 8_192;
+
+/// A version 4 UUID.
+fn new_key_id() -> String {
+    let mut bytes: [u8; 16] = rand::random();
+    (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
+    [0..4, 4..6, 6..8, 8..10, 10..16]
+        .map(|part| hex::encode(&bytes[part]))
+        .join("-")
+}
+
+fn description(text: String) -> Result<String, Refusal> {
+    if text.chars().count() > DESCRIPTION_CHARS_MAX {
+        return Err(Refusal::Invalid(format!(
+            "Description has at most {DESCRIPTION_CHARS_MAX} characters."
+        )));
+    }
+    Ok(text)
+}
+
+impl Request<'_> {
+    pub(super) async fn create_key(&self) -> Reply {
+        self.only("KeySpec", SYMMETRIC)?;
+        self.only("CustomerMasterKeySpec", SYMMETRIC)?;
+        self.only("KeyUsage", "ENCRYPT_DECRYPT")?;
+        self.only("Origin", "AWS_KMS")?;
+        self.only("MultiRegion", false)?;
+        self.only("CustomKeyStoreId", "")?;
+        self.only("XksKeyId", "")?;
+        if self.key_entries()?.len() >= KEYS_MAX {
+            return Err(Refusal::Quota(KEYS_MAX, "keys in a region"));
+        }
+        let (id, now) = (new_key_id(), UnixMillis::now());
+        let policy = self
+            .optional("Policy")?
+            .unwrap_or_else(|| self.default_policy());
+        let key = KmsKey {
+            arn: self.arn_of(&id),
+            created_at: now,
+            description: description(self.optional("Description")?.unwrap_or_default())?,
+            access: super::policies::access(policy, Default::default())?,
+            tags: self.added_tags()?,
+            materials: vec![Material::random(now)],
+            ..KmsKey::default()
+        };
+        self.catalog.commit(Txn::new().insert(&id, &key)).await?;
+        Ok(self.metadata(&id, &key))
+    }
+
+    pub(super) fn describe_key(&self) -> Reply {
+        self.key().map(|key| self.metadata(&key.id, &key.record))
+    }
+
+    fn metadata(&self, id: &str, key: &KmsKey) -> Value {
+        let (state, deletion) = match key.state {
+            KeyState::Enabled => ("Enabled", None),
+            KeyState::Disabled => ("Disabled", None),
+            KeyState::PendingDeletion(at) => ("PendingDeletion", Some(date(at))),
+        };
+        json!({ "KeyMetadata": {
+            "AWSAccountId": self.call.account,
+            "KeyId": id,
+            "Arn": key.arn,
+            "CreationDate": date(key.created_at),
+            "Description": key.description,
+            "Enabled": key.state == KeyState::Enabled,
+            "KeyState": state,
+            "DeletionDate": deletion,
+            "KeyManager": if MANAGED.contains(&id) { "AWS" } else { "CUSTOMER" },
+            "KeyUsage": "ENCRYPT_DECRYPT",
+            "Origin": "AWS_KMS",
+            "KeySpec": SYMMETRIC,
+            "CustomerMasterKeySpec": SYMMETRIC,
+            "EncryptionAlgorithms": [SYMMETRIC],
+            "MultiRegion": false,
+        } })
+    }
+
+    /// The items of `ListKeys`.
+    pub(super) fn key_entries(&self) -> Result<Vec<(String, Value)>, Refusal> {
+        let mut entries = Vec::new();
+        self.view().visit(|id, _, key: &KmsKey| {
+            entries.push((id.to_owned(), json!({ "KeyId": id, "KeyArn": key.arn })))
+        })?;
+        Ok(entries)
+    }
+
+    pub(super) async fn update_description(&self) -> Reply {
+        let text = description(self.required("Description")?)?;
+        self.change(&self.living_key("KeyId")?, |key| key.description = text)
+            .await
+    }
+
+    pub(super) async fn set_state(&self, state: KeyState) -> Reply {
+        self.change(&self.living_key("KeyId")?, |key| key.state = state)
+            .await
+    }
+
+    pub(super) async fn schedule_deletion(&self) -> Reply {
+        let days = self.number("PendingWindowInDays", 7..=30)?.unwrap_or(30);
+        let (stored, at) = (
+            self.living_key("KeyId")?,
+            days_after(UnixMillis::now(), days),
+        );
+        self.change(&stored, |key| key.state = KeyState::PendingDeletion(at))
+            .await?;
+        Ok(json!({
+            "KeyId": stored.record.arn,
+            "DeletionDate": date(at),
+            "KeyState": "PendingDeletion",
+            "PendingWindowInDays": days,
+        }))
+    }
+
+    pub(super) async fn cancel_deletion(&self) -> Reply {
+        let stored = self.key_by_id("KeyId")?;
+        if !matches!(stored.record.state, KeyState::PendingDeletion(_)) {
+            return Err(Refusal::State(stored.record.arn, "is not pending deletion"));
+        }
+        self.change(&stored, |key| key.state = KeyState::Disabled)
+            .await?;
+        Ok(json!({ "KeyId": stored.record.arn }))
+    }
+}

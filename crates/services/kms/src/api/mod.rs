@@ -1,0 +1,15 @@
+//! The KMS API: JSON 1.1, with the target prefix `TrentService`.
+
+mod aliases;
+mod encryption;
+mod grants;
+mod keys;
+mod policies;
+mod refusal;
+mod request;
+mod rights;
+mod rotation;
+mod service;
+mod tags;
+
+pub use service::KmsService;

@@ -1,0 +1,60 @@
+//! The policy of a key.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::refusal::{Refusal, Reply};
+use super::request::Request;
+use crate::access::{Access, Grant};
+
+const NAME: &str = "default";
+const POLICY_BYTES_MAX: usize = 32_768;
+
+pub(super) fn access(
+    policy: String,
+    grants: BTreeMap<String, Grant>,
+) -> Result<Arc<Access>, Refusal> {
+    if policy.len() > POLICY_BYTES_MAX {
+        return Err(Refusal::Quota(POLICY_BYTES_MAX, "bytes in a key policy"));
+    }
+    Access::new(policy, grants).map_err(|why| Refusal::Policy(why.to_string()))
+}
+
+impl Request<'_> {
+    /// AWS's default, which leaves all decisions to the account's IAM policies.
+    pub(super) fn default_policy(&self) -> String {
+        let statement = json!({
+            "Sid": "Enable IAM User Permissions",
+            "Effect": "Allow",
+            "Principal": { "AWS": format!("arn:aws:iam::{}:root", self.call.account) },
+            "Action": "kms:*",
+            "Resource": "*",
+        });
+        json!({ "Version": "2012-10-17", "Id": "key-default-1", "Statement": [statement] })
+            .to_string()
+    }
+
+    fn check_policy_name(&self) -> Result<(), Refusal> {
+        self.only("PolicyName", NAME)
+            .map_err(|_| Refusal::NotFound("No such policy exists".into()))
+    }
+
+    pub(super) async fn put_policy(&self) -> Reply {
+        self.check_policy_name()?;
+        let (stored, policy): (_, String) = (self.key_by_id("KeyId")?, self.required("Policy")?);
+        let access = access(policy, stored.record.access.grants.clone())?;
+        self.change(&stored, |key| key.access = access).await
+    }
+
+    pub(super) fn get_policy(&self) -> Reply {
+        self.check_policy_name()?;
+        Ok(json!({ "Policy": self.key()?.record.access.policy, "PolicyName": NAME }))
+    }
+
+    pub(super) fn list_policies(&self) -> Reply {
+        self.key()
+            .map(|_| json!({ "PolicyNames": [NAME], "Truncated": false }))
+    }
+}

@@ -1,0 +1,86 @@
+//! Rotation of a key's material, by schedule and on demand.
+
+use serde_json::json;
+
+use quorate_base::UnixMillis;
+use quorate_control::Stored;
+
+use super::refusal::{Refusal, Reply};
+use super::request::{Request, date};
+use crate::key::{KeyState, KmsKey, Material, Rotation};
+
+const ON_DEMAND_MAX: usize = 25;
+
+impl Request<'_> {
+    fn rotatable_key(&self) -> Result<Stored<KmsKey>, Refusal> {
+        self.enabled_key(&self.key_by_id("KeyId")?.id)
+    }
+
+    pub(super) async fn enable_rotation(&self) -> Reply {
+        let days = self
+            .number("RotationPeriodInDays", 90..=2_560)?
+            .unwrap_or(365);
+        let stored = self.rotatable_key()?;
+        // A tool that repeats this call must not put the rotation off for ever.
+        let since = stored
+            .record
+            .rotation
+            .map_or_else(UnixMillis::now, |rotation| rotation.since);
+        self.change(&stored, |key| key.rotation = Some(Rotation { days, since }))
+            .await
+    }
+
+    pub(super) async fn disable_rotation(&self) -> Reply {
+        self.change(&self.rotatable_key()?, |key| key.rotation = None)
+            .await
+    }
+
+    pub(super) fn rotation_status(&self) -> Reply {
+        let key = self.key()?.record;
+        let rotation = key
+            .rotation
+            .filter(|_| !matches!(key.state, KeyState::PendingDeletion(_)));
+        Ok(json!({
+            "KeyId": key.arn,
+            "KeyRotationEnabled": rotation.is_some(),
+            "RotationPeriodInDays": rotation.map(|rotation| rotation.days),
+            "NextRotationDate": rotation.map(|rotation| date(rotation.due())),
+        }))
+    }
+
+    pub(super) async fn rotate(&self) -> Reply {
+        let stored = self.rotatable_key()?;
+        let earlier = stored
+            .record
+            .materials
+            .iter()
+            .filter(|material| material.is_on_demand);
+        if earlier.count() >= ON_DEMAND_MAX {
+            return Err(Refusal::Quota(ON_DEMAND_MAX, "rotations on demand"));
+        }
+        let material = Material {
+            is_on_demand: true,
+            ..Material::random(UnixMillis::now())
+        };
+        self.change(&stored, |key| key.materials.push(material))
+            .await?;
+        Ok(json!({ "KeyId": stored.record.arn }))
+    }
+
+    pub(super) fn list_rotations(&self) -> Reply {
+        self.only("IncludeKeyMaterial", "ROTATIONS_ONLY")?;
+        let key = self.key()?.record;
+        let entry = |(generation, material): (usize, &Material)| {
+            let shown = json!({
+                "KeyId": key.arn,
+                "RotationDate": date(material.created_at),
+                "RotationType": if material.is_on_demand { "ON_DEMAND" } else { "AUTOMATIC" },
+            });
+            (format!("{generation:06}"), shown)
+        };
+        self.page(
+            "Rotations",
+            key.materials.iter().enumerate().skip(1).map(entry),
+        )
+    }
+}

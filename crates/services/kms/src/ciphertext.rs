@@ -1,0 +1,69 @@
+//! The form of a `CiphertextBlob`. Users store these, so every release must open it.
+//!
+//! ```text
+//! ["QKM" 1] [key id, 36] [generation of the material, 4] [sealed bytes]
+//! ```
+//! The sealing key is derived from the material and the encryption context, so another context opens nothing.
+
+use std::collections::BTreeMap;
+
+use quorate_seal::Key;
+
+use crate::key::Material;
+
+const MAGIC: &[u8] = b"QKM\x01";
+const KEY_ID_BYTES: usize = 36;
+
+pub(crate) type EncryptionContext = BTreeMap<String, String>;
+
+pub(crate) struct Ciphertext<'a> {
+    pub(crate) key_id: &'a str,
+    generation: u32,
+    sealed: &'a [u8],
+}
+
+impl Ciphertext<'_> {
+    pub(crate) fn seal(
+        key_id: &str,
+        materials: &[Material],
+        context: &EncryptionContext,
+        plaintext: Vec<u8>,
+    ) -> Vec<u8> {
+        let (generation, newest) = (0_u32..)
+            .zip(materials)
+            .last()
+            .expect("a stored key has material");
+        let sealed = sealing_key(newest, context).seal(plaintext);
+        [MAGIC, key_id.as_bytes(), &generation.to_be_bytes(), &sealed].concat()
+    }
+
+    /// None for bytes that Quorate did not make.
+    pub(crate) fn parse(blob: &[u8]) -> Option<Ciphertext<'_>> {
+        let (key_id, rest) = blob.strip_prefix(MAGIC)?.split_at_checked(KEY_ID_BYTES)?;
+        let (generation, sealed) = rest.split_first_chunk()?;
+        Some(Ciphertext {
+            key_id: str::from_utf8(key_id).ok()?,
+            generation: u32::from_be_bytes(*generation),
+            sealed,
+        })
+    }
+
+    /// None if the bytes or the context differ from those of the encryption.
+    pub(crate) fn open(
+        &self,
+        materials: &[Material],
+        context: &EncryptionContext,
+    ) -> Option<Vec<u8>> {
+        let material = materials.get(self.generation as usize)?;
+        sealing_key(material, context).open(self.sealed).ok()
+    }
+}
+
+fn sealing_key(material: &Material, context: &EncryptionContext) -> Key {
+    let mut purpose = Vec::new();
+    for text in context.iter().flat_map(|(name, value)| [name, value]) {
+        purpose.extend((text.len() as u64).to_be_bytes());
+        purpose.extend(text.as_bytes());
+    }
+    material.secret.derive(&purpose)
+}

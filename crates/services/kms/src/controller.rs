@@ -1,0 +1,67 @@
+//! Rotates and deletes keys when their time has come.
+
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Controller, Plan, Roster, Stored, View};
+
+use crate::key::{KeyState, KmsKey, Material, Rotation};
+use crate::lock::write_key;
+use crate::names::Alias;
+
+const LOOK_EVERY: Duration = Duration::from_secs(60);
+
+/// Decides about keys.
+pub struct KeyController;
+
+impl Controller for KeyController {
+    fn plans(&mut self, view: &View, _: Roster) -> Result<Vec<Plan>, CatalogError> {
+        let now = UnixMillis::now();
+        let due = view.select(|key: &KmsKey| match key.state {
+            KeyState::Enabled => key.rotation.is_some_and(|rotation| rotation.due() <= now),
+            KeyState::Disabled => false,
+            KeyState::PendingDeletion(at) => at <= now,
+        })?;
+        let plan = |key: &Stored<KmsKey>| match key.record.state {
+            KeyState::PendingDeletion(_) => plan_deletion(view, key, now),
+            _ => plan_rotation(view, key, now),
+        };
+        due.iter().map(plan).collect()
+    }
+
+    fn rest(&self) -> Duration {
+        LOOK_EVERY
+    }
+}
+
+fn plan_rotation(
+    view: &View,
+    stored: &Stored<KmsKey>,
+    now: UnixMillis,
+) -> Result<Plan, CatalogError> {
+    let mut key = stored.record.clone();
+    key.materials.push(Material::random(now));
+    key.rotation = key.rotation.map(|rotation| Rotation {
+        since: now,
+        ..rotation
+    });
+    Ok(Plan {
+        txn: write_key(view, stored, Some(&key), now)?,
+        what: format!("key {}: rotated", stored.id),
+    })
+}
+
+fn plan_deletion(
+    view: &View,
+    stored: &Stored<KmsKey>,
+    now: UnixMillis,
+) -> Result<Plan, CatalogError> {
+    let mut txn = write_key(view, stored, None, now)?;
+    for alias in view.select(|alias: &Alias| alias.target == stored.id)? {
+        txn = txn.remove(&alias);
+    }
+    Ok(Plan {
+        txn,
+        what: format!("key {}: deleted", stored.id),
+    })
+}

@@ -1,0 +1,78 @@
+//! The record of a key.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_control::Record;
+
+use crate::access::Access;
+
+/// The spec and the algorithm of every key.
+pub(crate) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
+
+/// A key. Id in the catalog: its key id.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct KmsKey {
+    pub(crate) arn: String,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) description: String,
+    pub(crate) state: KeyState,
+    pub(crate) access: Arc<Access>,
+    pub(crate) tags: BTreeMap<String, String>,
+    /// Oldest first. The last one encrypts, and all decrypt.
+    pub(crate) materials: Vec<Material>,
+    pub(crate) rotation: Option<Rotation>,
+}
+
+impl Record for KmsKey {
+    const TABLE: &'static str = "kms/key";
+    const VERSION: u32 = 1;
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum KeyState {
+    #[default]
+    Enabled,
+    Disabled,
+    /// With the time of its deletion.
+    PendingDeletion(UnixMillis),
+}
+
+/// One generation of a key's secret.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Material {
+    pub(crate) secret: quorate_seal::Key,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) is_on_demand: bool,
+}
+
+impl Material {
+    pub(crate) fn random(created_at: UnixMillis) -> Material {
+        Material {
+            secret: quorate_seal::Key::random(),
+            created_at,
+            is_on_demand: false,
+        }
+    }
+}
+
+/// The schedule of automatic rotations.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Rotation {
+    pub(crate) days: u64,
+    /// The start of the current period.
+    pub(crate) since: UnixMillis,
+}
+
+impl Rotation {
+    pub(crate) fn due(self) -> UnixMillis {
+        days_after(self.since, self.days)
+    }
+}
+
+pub(crate) fn days_after(start: UnixMillis, days: u64) -> UnixMillis {
+    UnixMillis(start.0 + days * 86_400_000)
+}

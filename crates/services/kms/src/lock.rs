@@ -1,0 +1,147 @@
+//! Locks: the only fact that other services learn of a key (`docs/design/kms.md`).
+//!
+//! Invariant: a key has a lock exactly while it is not enabled. The lock outlives a deleted key, which would otherwise look like a
+//! foreign one. Foreign keys lock nothing.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Record, Stored, Txn, View};
+
+use crate::key::{KeyState, KmsKey};
+use crate::names::{OfKey, find};
+
+/// Other regions recognise a lock by these words, so they must not change.
+const LOCKED: &str = "The KMS key is not accessible: ";
+
+/// A key that cannot be used. Id in the catalog: the key's id.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lock {
+    /// The key's ARN.
+    pub arn: String,
+    /// The key's state.
+    pub cause: LockCause,
+    /// When the key stopped being enabled.
+    pub since: UnixMillis,
+}
+
+/// Why a key cannot be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LockCause {
+    /// `EnableKey` ends this.
+    Disabled,
+    /// `CancelKeyDeletion` and `EnableKey` end this.
+    PendingDeletion,
+    /// Nothing ends this.
+    Deleted,
+}
+
+impl Record for Lock {
+    const TABLE: &'static str = "kms/lock";
+    const VERSION: u32 = 1;
+}
+
+impl OfKey for Lock {
+    fn key_arn(&self) -> &str {
+        &self.arn
+    }
+}
+
+impl Lock {
+    /// The lock of a resource's key, by any of the key's names.
+    ///
+    /// # Errors
+    /// When a record cannot be read.
+    pub fn of(view: &View, key: Option<&str>) -> Result<Option<Lock>, CatalogError> {
+        let Some(key) = key else { return Ok(None) };
+        Ok(find(view, key)?.map(|stored| stored.record))
+    }
+
+    /// The code with which KMS refuses to use the key.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        match self.cause {
+            LockCause::Disabled => "DisabledException",
+            LockCause::PendingDeletion => "KMSInvalidStateException",
+            LockCause::Deleted => "NotFoundException",
+        }
+    }
+}
+
+impl fmt::Display for Lock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.cause {
+            LockCause::Disabled => write!(f, "{} is disabled.", self.arn),
+            LockCause::PendingDeletion => write!(f, "{} is pending deletion.", self.arn),
+            LockCause::Deleted => write!(f, "Key '{}' does not exist.", self.arn),
+        }
+    }
+}
+
+/// Why a service cannot go on with a key.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KeyError {
+    /// The key is not enabled.
+    #[error("{LOCKED}{0}")]
+    Locked(Lock),
+    /// The catalog failed.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+}
+
+impl KeyError {
+    /// Whether another region's error is a [`KeyError::Locked`]. Errors cross links as text.
+    #[must_use]
+    pub fn is_lock(message: &str) -> bool {
+        message.starts_with(LOCKED)
+    }
+}
+
+/// Refuses a resource whose key is locked.
+///
+/// # Errors
+/// As [`KeyError`].
+pub fn require_usable(view: &View, key: Option<&str>) -> Result<(), KeyError> {
+    Lock::of(view, key)?.map_or(Ok(()), |lock| Err(KeyError::Locked(lock)))
+}
+
+/// The name that a resource stores for a key: the ARN of one of ours, so that its alias may move. A foreign name stays as it is.
+///
+/// # Errors
+/// As [`KeyError`].
+pub fn bind(view: &View, name: &str) -> Result<String, KeyError> {
+    require_usable(view, Some(name))?;
+    Ok(find::<KmsKey>(view, name)?.map_or_else(|| name.to_owned(), |key| key.record.arn))
+}
+
+/// Replaces a key, or deletes it if `after` is none, together with its lock.
+pub(crate) fn write_key(
+    view: &View,
+    before: &Stored<KmsKey>,
+    after: Option<&KmsKey>,
+    now: UnixMillis,
+) -> Result<Txn, CatalogError> {
+    let txn = match after {
+        Some(key) => Txn::new().replace(before, key),
+        None => Txn::new().remove(before),
+    };
+    let cause = match after.map(|key| key.state) {
+        Some(KeyState::Enabled) => return Ok(txn.discard::<Lock>(&before.id)),
+        Some(KeyState::Disabled) => LockCause::Disabled,
+        Some(KeyState::PendingDeletion(_)) => LockCause::PendingDeletion,
+        None => LockCause::Deleted,
+    };
+    let since = view
+        .read::<Lock>(&before.id)?
+        .map_or(now, |lock| lock.record.since);
+    Ok(txn.put(
+        &before.id,
+        &Lock {
+            arn: before.record.arn.clone(),
+            cause,
+            since,
+        },
+    ))
+}

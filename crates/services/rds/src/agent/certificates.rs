@@ -1,0 +1,89 @@
+//! The certificates in a member's folder.
+
+use std::io;
+
+use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPem};
+use quorate_region::IssuedCertificate;
+
+use crate::agent::driver::StepError;
+use crate::agent::host::AgentHost;
+use crate::regions::Trust;
+
+const DOING: &str = "make a certificate";
+
+/// Keeps a member's certificates up to date while replicas come and go.
+#[derive(Default)]
+pub struct Certificates {
+    /// The facts of the last look. The files, and a server that has started since, are at least as new.
+    current: Option<Trust>,
+}
+
+impl Certificates {
+    /// Call it in each look, before a server may start. A failure is logged and tried again: it must not hold up a failover.
+    pub async fn keep(
+        &mut self,
+        host: &AgentHost,
+        paths: &MemberPaths,
+        resource_id: &str,
+        server: Option<&dyn SqlServer>,
+    ) {
+        let renewed = async {
+            let trust = Trust::of(host.catalog.view(), resource_id)?;
+            if self.current.as_ref() != Some(&trust) && paths.server_tls().cert.exists() {
+                write_server(host, paths, &trust)?;
+                // A backup's tool may be reading the client's files.
+                if !self
+                    .current
+                    .as_ref()
+                    .is_some_and(|current| current.has_same_client(&trust))
+                {
+                    write_client(host, paths, &trust)?;
+                }
+                if let Some(server) = server {
+                    server.reload_certificates().await?;
+                }
+            }
+            Ok::<_, StepError>(trust)
+        };
+        let complain =
+            |error| tracing::warn!(resource = resource_id, %error, "certificates were not renewed");
+        self.current = renewed.await.map_err(complain).ok();
+    }
+}
+
+/// Makes an engine's folder ready, with fresh certificates of the instance or cluster with this resource id.
+pub fn prepare_folder(
+    host: &AgentHost,
+    paths: &MemberPaths,
+    resource_id: &str,
+) -> Result<(), EngineError> {
+    paths.prepare(&host.account)?;
+    let trust = Trust::of(host.catalog.view(), resource_id).map_err(io::Error::other);
+    let trust = trust.map_err(EngineError::io(DOING))?;
+    write_server(host, paths, &trust)?;
+    write_client(host, paths, &trust)
+}
+
+fn write_server(host: &AgentHost, paths: &MemberPaths, trust: &Trust) -> Result<(), EngineError> {
+    let mut names = host.config.endpoint_names.clone();
+    names.push(host.config.engine_ip.to_string());
+    names.push(String::from("localhost"));
+    names.dedup();
+    let server = trust
+        .server(&host.issuer, names)
+        .map_err(EngineError::io(DOING))?;
+    paths.write_server_tls(&host.account, &pem(server))
+}
+
+fn write_client(host: &AgentHost, paths: &MemberPaths, trust: &Trust) -> Result<(), EngineError> {
+    let client = trust.client(&host.issuer).map_err(EngineError::io(DOING))?;
+    paths.write_client_tls(&host.account, &pem(client))
+}
+
+pub(super) fn pem(issued: IssuedCertificate) -> TlsPem {
+    TlsPem {
+        cert: issued.chain_pem,
+        key: issued.key_pem,
+        ca: issued.root_pem,
+    }
+}

@@ -1,0 +1,262 @@
+//! The metrics of `AWS/RDS` that a node measures at its engines, once a minute.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use tokio::task::JoinSet;
+
+use quorate_control::{CatalogError, Stored};
+use quorate_engines::{Activity, EngineError, HostUsage, SqlServer, Usage};
+use quorate_metrics::Subject;
+
+use crate::agent::disk::disk_of;
+use crate::agent::host::AgentHost;
+use crate::agent::quota::local_storage;
+use crate::catalogue::{InstanceClass, find_class};
+use crate::clusters::model::Cluster;
+use crate::model::{Instance, Role, cluster_named};
+
+/// The dimensions under which a DB instance is reported. `cluster` is its cluster's identifier, and whether it writes.
+#[must_use]
+pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<Subject> {
+    let rds = Subject::new("AWS/RDS");
+    let mut subjects = vec![rds.with("DBInstanceIdentifier", instance)];
+    if let Some((id, writes)) = cluster {
+        let cluster = rds.with("DBClusterIdentifier", id);
+        subjects.extend([
+            cluster.with("Role", if writes { "WRITER" } else { "READER" }),
+            cluster,
+        ]);
+    }
+    subjects
+}
+
+/// An engine that users know as a DB instance.
+struct Named {
+    subjects: Vec<Subject>,
+    class: InstanceClass,
+    cpus: f64,
+    is_aurora: bool,
+}
+
+/// Reports until the future is dropped. Each engine has a task of its own, so that one that hangs holds up no other.
+pub async fn report_metrics(host: Arc<AgentHost>) {
+    let mut watched: BTreeMap<(String, Instant), JoinSet<()>> = BTreeMap::new();
+    loop {
+        let (servers, mut before) = (host.servers().clone(), std::mem::take(&mut watched));
+        for (id, server) in servers {
+            let key = (id.clone(), server.process().started());
+            let task = before.remove(&key).unwrap_or_else(|| {
+                JoinSet::from_iter([watch(host.clone(), id, Arc::downgrade(&server))])
+            });
+            watched.insert(key, task);
+        }
+        drop(before);
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+}
+
+/// The reference is weak, because an engine ends when its owner lets go of it.
+async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Weak<dyn SqlServer>) {
+    let mut last = Last::default();
+    loop {
+        let (at_s, rest) = host.recorder.period();
+        tokio::time::sleep(rest).await;
+        match (named(&host, &resource_id), server.upgrade()) {
+            (Ok(Some(named)), Some(server)) => {
+                if let Err(error) = last.measure(&host, &named, &*server, at_s).await {
+                    tracing::debug!(resource = resource_id, %error, "an engine's metrics lack a minute");
+                }
+            }
+            (Err(error), _) => tracing::warn!(%error, "an engine's metrics have no name"),
+            _ => last = Last::default(),
+        }
+    }
+}
+
+/// None for a standby, which users do not see.
+fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogError> {
+    let (view, node) = (host.catalog.view(), &host.config.node);
+    let of_instance = |Stored { id, record, .. }: Stored<Instance>| {
+        let leads = record.topology.role_of(node)? == Role::Primary;
+        let subjects = match &record.cluster {
+            Some(form) => metric_subjects(
+                &form.instance_on(node)?.id,
+                Some((cluster_named(&id)?, leads)),
+            ),
+            None => leads.then(|| metric_subjects(&id, None))?,
+        };
+        let class = find_class(&record.settings.class)?;
+        Some(Named {
+            subjects,
+            cpus: class.vcpus.into(),
+            class,
+            is_aurora: false,
+        })
+    };
+    let of_cluster = |Stored { id, record, .. }: Stored<Cluster>| {
+        let (name, member) = record
+            .members
+            .iter()
+            .find(|(_, member)| member.resource_id == resource_id)?;
+        let class = record.class_of(member)?;
+        let cpus = record
+            .scaling_of(member)
+            .map_or(class.vcpus.into(), |scaling| scaling.max.cpus());
+        Some(Named {
+            subjects: metric_subjects(name, Some((&id, record.is_writer(name)))),
+            class,
+            cpus,
+            is_aurora: true,
+        })
+    };
+    let instance = view.find(|instance: &Instance| instance.resource_id == resource_id)?;
+    let cluster = view.find(|cluster: &Cluster| {
+        cluster
+            .members
+            .values()
+            .any(|member| member.resource_id == resource_id)
+    })?;
+    Ok(instance
+        .and_then(of_instance)
+        .or(cluster.and_then(of_cluster)))
+}
+
+/// The last readings of one engine's totals.
+#[derive(Default)]
+struct Last {
+    usage: Option<(Instant, Usage)>,
+    activity: Option<(Instant, Activity)>,
+}
+
+impl Last {
+    async fn measure(
+        &mut self,
+        host: &AgentHost,
+        named: &Named,
+        server: &dyn SqlServer,
+        at_s: u64,
+    ) -> Result<(), EngineError> {
+        let sample = |figures: &[_]| host.recorder.sample(&named.subjects, at_s, figures);
+        let (usage, machine) = (
+            server.process().usage().await?,
+            HostUsage::read().map_err(EngineError::io("measure the host"))?,
+        );
+        let started = server.process().started();
+        let (since, before) = self
+            .usage
+            .replace((Instant::now(), usage))
+            .unwrap_or((started, Usage::default()));
+        let busy = (usage.cpu_s - before.cpu_s)
+            / since.elapsed().as_secs_f64()
+            / named.cpus.min(machine.cpus);
+        sample(&[
+            (
+                "CPUUtilization",
+                "Percent",
+                Some(100.0 * busy.clamp(0.0, 1.0)),
+            ),
+            (
+                "FreeableMemory",
+                "Bytes",
+                Some(
+                    (named.class.memory_bytes as f64 - usage.memory_bytes)
+                        .clamp(0.0, machine.available_bytes),
+                ),
+            ),
+            ("SwapUsage", "Bytes", Some(usage.swap_bytes)),
+            (
+                "EngineUptime",
+                "Seconds",
+                Some(started.elapsed().as_secs() as f64),
+            ),
+        ]);
+        let now = server.activity().await?;
+        sample(&[
+            ("DatabaseConnections", "Count", Some(now.connections)),
+            ("DBLoad", "None", Some(now.active)),
+            ("BlockedTransactions", "Count/Second", Some(now.blocked)),
+            ("DiskQueueDepth", "Count", Some(now.disk_queue)),
+            ("MaximumUsedTransactionIDs", "Count", now.transaction_ids),
+            (
+                "RollbackSegmentHistoryListLength",
+                "Count",
+                now.history_length,
+            ),
+        ]);
+        if let Some((since, before)) = self.activity.replace((Instant::now(), now)) {
+            sample(&rates(before, now, since.elapsed().as_secs_f64()));
+        }
+        if named.is_aurora {
+            let (files, room) = (
+                server.temporary_files().await?,
+                local_storage(host, Some(&named.class)),
+            );
+            let free = (u64::from(room.gib) * room.gib_bytes)
+                .saturating_sub(files.session_bytes + files.shared_bytes);
+            sample(&[(
+                "FreeLocalStorage",
+                "Bytes",
+                disk_of(&host.config.clusters).map(|disk| free.min(disk.free_bytes) as f64),
+            )]);
+        }
+        Ok(())
+    }
+}
+
+fn rates(
+    before: Activity,
+    now: Activity,
+    seconds: f64,
+) -> [(&'static str, &'static str, Option<f64>); 8] {
+    // A total falls when a user resets the statistics or drops a database.
+    let rise = |total: fn(Activity) -> Option<f64>| {
+        Some(total(now)? - total(before)?).filter(|rise| *rise >= 0.0)
+    };
+    let (hits, reads, writes) = (
+        rise(|it| Some(it.hits)),
+        rise(|it| Some(it.reads)),
+        rise(|it| it.writes),
+    );
+    let each = |time_s: Option<f64>, count: Option<f64>| Some(time_s? / count?.max(1.0));
+    [
+        (
+            "ReadIOPS",
+            "Count/Second",
+            reads.map(|count| count / seconds),
+        ),
+        (
+            "WriteIOPS",
+            "Count/Second",
+            writes.map(|count| count / seconds),
+        ),
+        (
+            "ReadThroughput",
+            "Bytes/Second",
+            reads.map(|count| count * now.page_bytes / seconds),
+        ),
+        (
+            "WriteThroughput",
+            "Bytes/Second",
+            writes.map(|count| count * now.page_bytes / seconds),
+        ),
+        ("ReadLatency", "Seconds", each(rise(|it| it.read_s), reads)),
+        (
+            "WriteLatency",
+            "Seconds",
+            each(rise(|it| it.write_s), writes),
+        ),
+        (
+            "Deadlocks",
+            "Count/Second",
+            rise(|it| it.deadlocks).map(|count| count / seconds),
+        ),
+        (
+            "BufferCacheHitRatio",
+            "Percent",
+            hits.zip(reads)
+                .map(|(hits, reads)| 100.0 * (1.0 - reads / (hits + reads).max(1.0))),
+        ),
+    ]
+}

@@ -1,0 +1,63 @@
+//! The KMS keys that requests name, and those of the resources that they read.
+
+use quorate_kms::{KeyError, Via, bind, require_usable};
+use quorate_wire::access::Need;
+
+use crate::api::context::Context;
+use crate::api::error::{RdsError, Result};
+use crate::api::recorded::key_arn;
+use crate::model::Recorded;
+
+impl Context<'_> {
+    /// The name to store for the key in this member of the request.
+    pub(crate) fn bound_key(&self, member: &str) -> Result<Option<String>> {
+        let bound = self
+            .params
+            .text(member)
+            .map(|name| bind(self.catalog().view(), name));
+        Ok(bound.transpose()?)
+    }
+
+    /// The request's `KmsKeyId`, as an ARN.
+    pub(crate) fn storage_key(&self) -> Result<Option<String>> {
+        Ok(self.bound_key("KmsKeyId")?.map(|key| key_arn(self, &key)))
+    }
+
+    /// Adds the caller's needs on the keys that the request names. An action without a rule keeps having none.
+    pub(crate) fn with_key_needs(&self, mut needs: Vec<Need>) -> Result<Vec<Need>> {
+        if !needs.is_empty() {
+            let via = Via {
+                service: "rds",
+                context: &[],
+            };
+            for member in ["KmsKeyId", "MasterUserSecretKmsKeyId"] {
+                needs.extend(via.needs(
+                    self.catalog().view(),
+                    self.params.text(member),
+                    Via::ATTACH,
+                )?);
+            }
+        }
+        Ok(needs)
+    }
+
+    /// Refuses access to the data of a resource or a snapshot whose key is locked.
+    pub(crate) fn require_key(&self, recorded: &Recorded) -> Result<()> {
+        Ok(require_usable(
+            self.catalog().view(),
+            recorded.key.as_deref(),
+        )?)
+    }
+}
+
+impl From<KeyError> for RdsError {
+    fn from(error: KeyError) -> RdsError {
+        match error {
+            KeyError::Locked(lock) => RdsError::KeyNotAccessible(format!(
+                "The specified KMS key [{}] does not exist, is not enabled or you do not have permissions to access it.",
+                lock.arn
+            )),
+            KeyError::Catalog(error) => error.into(),
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Aurora Serverless v2: capacity, its bounds, and pauses (`docs/design/capacity.md`).
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::UnixMillis;
+
+use crate::catalogue::{InstanceClass, find_class};
+use crate::clusters::model::{Cluster, ClusterMember};
+use crate::model::MemberState;
+
+/// The class of a member whose capacity follows its load.
+pub const SERVERLESS_CLASS: &str = "db.serverless";
+
+/// Halves of an Aurora capacity unit. Each is 1 GiB of memory and a quarter of a processor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Capacity(pub u16);
+
+impl Capacity {
+    /// The least that a running engine has.
+    pub const STEP: Capacity = Capacity(1);
+
+    /// In AWS's units.
+    #[must_use]
+    pub fn acus(self) -> f64 {
+        f64::from(self.0) / 2.0
+    }
+
+    /// Its processors.
+    #[must_use]
+    pub fn cpus(self) -> f64 {
+        f64::from(self.0) / 4.0
+    }
+
+    /// Its memory.
+    #[must_use]
+    pub fn memory_bytes(self) -> u64 {
+        u64::from(self.0) << 30
+    }
+
+    /// The part of its memory for the engine's own cache, as with any class.
+    #[must_use]
+    pub fn cache_bytes(self) -> u64 {
+        self.memory_bytes() / 4
+    }
+
+    /// A class of its size.
+    #[must_use]
+    pub fn class(self) -> InstanceClass {
+        InstanceClass {
+            name: SERVERLESS_CLASS.to_owned(),
+            vcpus: self.cpus().ceil() as u32,
+            memory_bytes: self.memory_bytes(),
+        }
+    }
+}
+
+/// `ServerlessV2ScalingConfiguration`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scaling {
+    /// With 0, idle members pause.
+    pub min: Capacity,
+    /// At least `min`.
+    pub max: Capacity,
+    /// `SecondsUntilAutoPause`.
+    pub pause_after_s: u32,
+}
+
+impl Scaling {
+    /// Whether idle members pause.
+    #[must_use]
+    pub fn pauses(self) -> bool {
+        self.min < Capacity::STEP
+    }
+}
+
+/// Where a member stands between idleness and its next connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Pause {
+    /// It gets no new connection. Its engine is stopped once the member's state says so.
+    Paused,
+    /// It is needed again, and connections wait for it.
+    Resuming,
+}
+
+impl ClusterMember {
+    /// Whether it is paused, or about to be.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.pause == Some(Pause::Paused)
+    }
+
+    /// Whether it is paused and its engine has stopped.
+    #[must_use]
+    pub fn sleeps(&self) -> bool {
+        self.is_paused() && self.state == MemberState::Stopped
+    }
+}
+
+impl Cluster {
+    /// A member's bounds, if it is serverless.
+    #[must_use]
+    pub fn scaling_of(&self, member: &ClusterMember) -> Option<Scaling> {
+        self.settings
+            .scaling
+            .filter(|_| member.class == SERVERLESS_CLASS)
+    }
+
+    /// A member's class. A serverless one counts with its maximum.
+    #[must_use]
+    pub fn class_of(&self, member: &ClusterMember) -> Option<InstanceClass> {
+        self.scaling_of(member)
+            .map(|scaling| scaling.max.class())
+            .or_else(|| find_class(&member.class))
+    }
+
+    /// Whether a member pauses and resumes together with the writer.
+    #[must_use]
+    pub fn goes_with_writer(&self, name: &str) -> bool {
+        self.is_writer(name)
+            || self
+                .members
+                .get(name)
+                .is_some_and(|member| member.promotion_tier <= 1)
+    }
+
+    /// Since when nothing is written, because the writer sleeps.
+    #[must_use]
+    pub fn asleep_since(&self) -> Option<UnixMillis> {
+        self.writer_member()
+            .filter(|writer| writer.sleeps())
+            .map(|writer| writer.since)
+    }
+}

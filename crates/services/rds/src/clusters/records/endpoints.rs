@@ -1,0 +1,168 @@
+//! The endpoints that follow from a cluster's record.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use quorate_base::Epoch;
+use quorate_control::{Endpoint, EndpointAddress, EndpointProtocol};
+
+use crate::catalogue::Program;
+use crate::clusters::model::{Cluster, CustomEndpointKind};
+use crate::model::cluster_named;
+
+/// The id of the cluster endpoint, which leads to the writer.
+#[must_use]
+pub fn writer_endpoint_id(cluster: &str) -> String {
+    format!("rds-cluster:{cluster}")
+}
+
+/// The id of the reader endpoint.
+#[must_use]
+pub fn reader_endpoint_id(cluster: &str) -> String {
+    format!("rds-cluster-ro:{cluster}")
+}
+
+/// The id of a member's own endpoint: the same as that of a DB instance with this identifier. That of a Multi-AZ DB cluster, by
+/// its id among instances, is the cluster endpoint.
+#[must_use]
+pub fn member_endpoint_id(member: &str) -> String {
+    cluster_named(member).map_or_else(|| format!("rds:{member}"), writer_endpoint_id)
+}
+
+/// The id of a custom endpoint.
+#[must_use]
+pub fn custom_endpoint_id(name: &str) -> String {
+    format!("rds-cluster-custom:{name}")
+}
+
+/// Notes that an endpoint of a cluster, other than its writer's, is somewhere else.
+pub fn move_endpoint(id: &str, cluster: &mut Cluster, endpoint: &str, to: EndpointAddress) {
+    if endpoint == reader_endpoint_id(id) {
+        cluster.endpoints.reader = to;
+    }
+    for (name, custom) in &mut cluster.endpoints.custom {
+        if endpoint == custom_endpoint_id(name) {
+            custom.at = to;
+        }
+    }
+    for (name, member) in &mut cluster.members {
+        if endpoint == member_endpoint_id(name) {
+            member.endpoint = to;
+        }
+    }
+}
+
+/// The protocol of an engine's clients, as far as gateways have to know it.
+#[must_use]
+pub fn protocol_of(engine_version: &str) -> EndpointProtocol {
+    if Program::of_version(engine_version)
+        .traits()
+        .has_cancel_requests
+    {
+        EndpointProtocol::Postgres
+    } else {
+        EndpointProtocol::Opaque
+    }
+}
+
+/// An endpoint, and the members that it is meant to lead to.
+pub(super) struct Route<'c> {
+    at: EndpointAddress,
+    epoch: Epoch,
+    pub(super) members: Vec<&'c String>,
+}
+
+/// Every route of a cluster, by its endpoint's id.
+pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Route<'c>> {
+    // A session on a reader that keeps running stays connected when the writer changes.
+    let route = |at, writes: bool, members| Route {
+        at,
+        epoch: if writes { cluster.epoch } else { Epoch::FIRST },
+        members,
+    };
+    let writer = Vec::from_iter(
+        cluster
+            .members
+            .keys()
+            .filter(|name| cluster.is_writer(name)),
+    );
+    let readers = cluster
+        .readers()
+        .filter(|(name, member)| member.pause.is_some() || target(cluster, name).is_some());
+    let readers = Vec::from_iter(readers.map(|(name, _)| name));
+    let reading = if readers.is_empty() {
+        writer.clone()
+    } else {
+        readers
+    };
+    let mut routes = BTreeMap::from([
+        (
+            writer_endpoint_id(id),
+            route(cluster.endpoints.writer, true, writer),
+        ),
+        (
+            reader_endpoint_id(id),
+            route(cluster.endpoints.reader, false, reading),
+        ),
+    ]);
+    for (name, member) in &cluster.members {
+        routes.insert(
+            member_endpoint_id(name),
+            route(member.endpoint, cluster.is_writer(name), vec![name]),
+        );
+    }
+    for (id, custom) in &cluster.endpoints.custom {
+        let leads_to = |name: &&String| {
+            custom.members.contains(name)
+                && (custom.kind == CustomEndpointKind::Any || !cluster.is_writer(name))
+        };
+        routes.insert(
+            custom_endpoint_id(id),
+            route(
+                custom.at,
+                false,
+                cluster.members.keys().filter(leads_to).collect(),
+            ),
+        );
+    }
+    routes
+}
+
+/// Every endpoint of a cluster, by its id. `id` is the DB cluster identifier.
+#[must_use]
+pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
+    let endpoint = |Route { at, epoch, members }| {
+        let [targets, draining] = [false, true].map(|is_paused| {
+            let chosen = members
+                .iter()
+                .filter(|name| cluster.members[**name].is_paused() == is_paused);
+            Vec::from_iter(chosen.filter_map(|name| target(cluster, name)))
+        });
+        // Direct connections are cut all together, so none is made beside a server that is about to go.
+        let direct = draining.is_empty();
+        Endpoint {
+            at,
+            targets,
+            draining,
+            epoch,
+            protocol: protocol_of(&cluster.settings.engine_version),
+            cluster: None,
+            direct,
+        }
+    };
+    routes(id, cluster)
+        .into_iter()
+        .map(|(id, route)| (id, endpoint(route)))
+        .collect()
+}
+
+/// Where a member answers. A reader does so while another member takes over, too, with what the writer before had written.
+fn target(cluster: &Cluster, name: &str) -> Option<SocketAddr> {
+    let member = cluster.members.get(name)?;
+    let answers = if cluster.is_writer(name) {
+        cluster.writer_runs()
+    } else {
+        member.runs_at(member.following?)
+    };
+    member.address.filter(|_| answers)
+}

@@ -1,0 +1,57 @@
+//! The changes of a cluster's record by which serverless members pause and resume.
+//!
+//! Invariants
+//! - An engine is stopped only after the record has taken its target away. A member that resumes before that keeps its engine.
+//! - A writer that has slept opens the volume at an epoch that nobody has had.
+
+use crate::clusters::model::{Cluster, Pause};
+use crate::clusters::records::endpoints::routes;
+use crate::clusters::records::{At, member_at, set_state};
+use crate::model::MemberState;
+
+/// The paused members that are needed resume, and the writer's group with them. None if no such member is paused.
+#[must_use]
+pub fn resumed(cluster: &Cluster, is_needed: impl Fn(&String) -> bool) -> Option<Cluster> {
+    cluster
+        .members
+        .iter()
+        .find(|(name, member)| member.is_paused() && is_needed(name))?;
+    let mut record = cluster.clone();
+    for (name, member) in &mut record.members {
+        if member.is_paused() && (is_needed(name) || cluster.goes_with_writer(name)) {
+            member.pause = Some(Pause::Resuming);
+        }
+    }
+    Some(record)
+}
+
+/// As [`resumed`], for a connection that waits at an endpoint.
+#[must_use]
+pub fn resumed_for_endpoint(id: &str, cluster: &Cluster, endpoint: &str) -> Option<Cluster> {
+    let route = routes(id, cluster).remove(endpoint)?;
+    resumed(cluster, |name| route.members.contains(&name))
+}
+
+/// A paused member's engine is about to stop. None if the member is needed again.
+#[must_use]
+pub fn member_falls_asleep(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
+    let mut record = cluster.clone();
+    set_state(
+        member_at(&mut record, at).filter(|member| member.is_paused())?,
+        MemberState::Building,
+        at.now,
+    );
+    record.serving.take_if(|_| cluster.is_writer(at.member));
+    Some(record)
+}
+
+/// Its engine and its mount have ended, whether or not it is needed again by now.
+#[must_use]
+pub fn member_sleeps(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
+    let mut record = cluster.clone();
+    set_state(member_at(&mut record, at)?, MemberState::Stopped, at.now);
+    if cluster.is_writer(at.member) {
+        (record.epoch, record.serving) = (cluster.epoch.next(), None);
+    }
+    Some(record)
+}

@@ -1,0 +1,127 @@
+//! Stops instances and clusters whose KMS key is not enabled, and starts them when it is back (`docs/design/kms.md`).
+
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Controller, Plan, Roster, Stored, Txn, View};
+use quorate_kms::{Lock, LockCause};
+
+use crate::clusters::model::{Cluster, ClusterStatus};
+use crate::clusters::multi_az::change_endpoints;
+use crate::clusters::records;
+use crate::decide::key_lock::{KeyStep, Phase, decide_key_lock};
+use crate::events::{ResourceOwner, cluster_event, instance_event};
+use crate::model::{Desired, EventCategory, Instance, KeyLock, Status, name_told};
+
+/// Each of its decisions follows a change of the catalog, which wakes it.
+const LOOK_EVERY: Duration = Duration::from_secs(60);
+
+/// Makes instances and clusters follow their keys.
+pub struct KeyLockController(pub ResourceOwner);
+
+impl Controller for KeyLockController {
+    fn plans(&mut self, view: &View, _: Roster) -> Result<Vec<Plan>, CatalogError> {
+        let cause = |key: &Option<String>| {
+            Lock::of(view, key.as_deref()).map(|lock| lock.map(|lock| lock.cause))
+        };
+        let mut plans = Vec::new();
+        for stored in view.select(|it: &Instance| it.settings.recorded.key.is_some())? {
+            plans.extend(self.plan_instance(&stored, cause(&stored.record.settings.recorded.key)?));
+        }
+        for stored in view.select(|it: &Cluster| it.settings.recorded.key.is_some())? {
+            plans.extend(self.plan_cluster(&stored, cause(&stored.record.settings.recorded.key)?));
+        }
+        Ok(plans)
+    }
+
+    fn rest(&self) -> Duration {
+        LOOK_EVERY
+    }
+}
+
+impl KeyLockController {
+    fn plan_instance(&self, stored: &Stored<Instance>, cause: Option<LockCause>) -> Option<Plan> {
+        let phase = match stored.record.status {
+            Status::Available | Status::StorageFull | Status::IncompatibleParameters => {
+                Phase::Running
+            }
+            Status::Stopped => Phase::Stopped,
+            _ => Phase::Busy,
+        };
+        let (key_lock, step) = decide_key_lock(phase, stored.record.key_lock, cause)?;
+        let mut record = Instance {
+            key_lock,
+            ..stored.record.clone()
+        };
+        match step {
+            KeyStep::Stop => (record.desired, record.status) = (Desired::Stopped, Status::Stopping),
+            KeyStep::Start => {
+                (record.desired, record.status) = (Desired::Running, Status::Starting)
+            }
+            KeyStep::Stay => {}
+        }
+        let id = stored.id.as_str();
+        let txn = change_endpoints(Txn::new(), Some((id, &stored.record)), Some((id, &record)));
+        let txn = self.tell_instance(txn.replace(stored, &record), id, key_lock);
+        Some(Plan {
+            txn,
+            what: format!("{id}: follows its key ({step:?})"),
+        })
+    }
+
+    fn plan_cluster(&self, stored: &Stored<Cluster>, cause: Option<LockCause>) -> Option<Plan> {
+        let phase = match stored.record.status {
+            ClusterStatus::Available => Phase::Running,
+            ClusterStatus::Stopped => Phase::Stopped,
+            _ => Phase::Busy,
+        };
+        let (key_lock, step) = decide_key_lock(phase, stored.record.key_lock, cause)?;
+        let mut record = Cluster {
+            key_lock,
+            ..stored.record.clone()
+        };
+        match step {
+            KeyStep::Stop => record.stop(),
+            KeyStep::Start => record.start(),
+            KeyStep::Stay => {}
+        }
+        let (message, category) = event_of(key_lock, &format!("cluster {}", stored.id));
+        let (id, event) = cluster_event(UnixMillis::now(), &self.0, &stored.id, &message, category);
+        let txn = records::change(stored, &record).put(&id, &event);
+        let txn = record
+            .members
+            .keys()
+            .fold(txn, |txn, member| self.tell_instance(txn, member, key_lock));
+        Some(Plan {
+            txn,
+            what: format!("cluster {}: follows its key ({step:?})", stored.id),
+        })
+    }
+
+    fn tell_instance(&self, txn: Txn, instance: &str, lock: Option<KeyLock>) -> Txn {
+        let (message, category) = event_of(lock, &format!("instance {}", name_told(instance)));
+        let (id, event) = instance_event(UnixMillis::now(), &self.0, instance, &message, category);
+        txn.put(&id, &event)
+    }
+}
+
+/// AWS's events 0420 and 0419, with their categories. AWS has none for a deleted key.
+fn event_of(lock: Option<KeyLock>, resource: &str) -> (String, EventCategory) {
+    let key = format!("KMS encryption key for database {resource}");
+    match lock {
+        None => (
+            format!("Amazon RDS can now successfully access the {key}."),
+            EventCategory::Failure,
+        ),
+        Some(lock) if lock.is_final => (
+            format!("The {key} was deleted. This database can only be deleted."),
+            EventCategory::Failure,
+        ),
+        Some(_) => (
+            format!(
+                "Amazon RDS has been unable to access the {key}. This database will be placed into an inaccessible state."
+            ),
+            EventCategory::Availability,
+        ),
+    }
+}

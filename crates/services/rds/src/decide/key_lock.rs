@@ -1,0 +1,72 @@
+//! The step by which an instance or a cluster follows the state of its KMS key.
+
+use quorate_kms::LockCause;
+
+use crate::model::KeyLock;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Running,
+    Stopped,
+    /// An operation is under way. It ends first, as a half-done upgrade or restore could not be started again.
+    Busy,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeyStep {
+    Stop,
+    Start,
+    Stay,
+}
+
+/// The resource's next mark and the step of its engines; none if nothing is due.
+pub(crate) fn decide_key_lock(
+    phase: Phase,
+    mark: Option<KeyLock>,
+    cause: Option<LockCause>,
+) -> Option<(Option<KeyLock>, KeyStep)> {
+    let resumes = phase == Phase::Running || mark.is_some_and(|mark| mark.resumes);
+    let next = cause.map(|cause| KeyLock {
+        resumes,
+        is_final: cause == LockCause::Deleted,
+    });
+    match (phase, next) {
+        (Phase::Busy, _) => None,
+        (Phase::Running, Some(_)) => Some((next, KeyStep::Stop)),
+        (Phase::Stopped, None) if resumes => Some((None, KeyStep::Start)),
+        _ => (next != mark).then_some((next, KeyStep::Stay)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::KeyStep::{Start, Stay, Stop};
+    use super::Phase::{Busy, Running, Stopped};
+    use super::*;
+
+    #[test]
+    fn only_a_resource_that_its_key_stopped_starts_again() {
+        let mark = |resumes, is_final| Some(KeyLock { resumes, is_final });
+        let (ran, rested) = (mark(true, false), mark(false, false));
+        let (off, gone) = (Some(LockCause::Disabled), Some(LockCause::Deleted));
+        for (phase, before, cause, decision) in [
+            (Running, None, None, None),
+            (Running, None, off, Some((ran, Stop))),
+            (Running, ran, off, Some((ran, Stop))),
+            (Busy, None, off, None),
+            (Busy, ran, None, None),
+            (Stopped, ran, off, None),
+            (Stopped, ran, None, Some((None, Start))),
+            (Stopped, ran, gone, Some((mark(true, true), Stay))),
+            (Stopped, None, None, None),
+            (Stopped, None, off, Some((rested, Stay))),
+            (Stopped, rested, None, Some((None, Stay))),
+        ] {
+            assert_eq!(
+                decide_key_lock(phase, before, cause),
+                decision,
+                "{phase:?} {before:?} {cause:?}"
+            );
+        }
+    }
+}

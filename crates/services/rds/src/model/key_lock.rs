@@ -1,0 +1,34 @@
+//! The mark of an instance or a cluster that is stopped because of its KMS key.
+
+use serde::{Deserialize, Serialize};
+
+/// Set while the resource's key is not enabled. Its stored status stays one that older releases read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyLock {
+    /// Whether the resource starts when the key is back. One that its user had stopped does not.
+    pub resumes: bool,
+    /// Whether the key is deleted.
+    pub is_final: bool,
+}
+
+impl KeyLock {
+    /// AWS's status while the key can come back.
+    pub const RECOVERABLE: &str = "inaccessible-encryption-credentials-recoverable";
+    /// AWS's status once it cannot.
+    pub const FINAL: &str = "inaccessible-encryption-credentials";
+
+    /// The status that users see in place of the stored one.
+    #[must_use]
+    pub fn status(lock: Option<KeyLock>, stored: &'static str) -> &'static str {
+        match lock.filter(|_| stored == super::Status::Stopped.as_str()) {
+            Some(lock) if lock.is_final => KeyLock::FINAL,
+            Some(_) => KeyLock::RECOVERABLE,
+            None => stored,
+        }
+    }
+
+    /// Whether deletion protection counts. A resource without its key takes no modification, so it could never be deleted.
+    pub(crate) fn keeps_protection(lock: Option<KeyLock>) -> bool {
+        lock.is_none_or(|lock| !lock.is_final)
+    }
+}

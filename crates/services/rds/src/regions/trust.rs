@@ -1,0 +1,104 @@
+//! The certificates that open a resource's replication: its own, and those of its replicas.
+//!
+//! Nodes of an earlier release know only one certificate for the whole region. While there is such a node, engines show that
+//! one. Afterwards no engine has it.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use quorate_control::{Catalog, CatalogError, NodeRecord, RegionSecret, View};
+use quorate_engines::postgres::REPLICATION_ROLE;
+use quorate_region::{EngineIssuer, IssuedCertificate, ReplicationAuthority};
+
+use crate::clusters::model::Cluster;
+use crate::model::Instance;
+
+/// The purpose of the region's secret that is the authorities' key.
+const SECRET: &str = "replication";
+
+/// The facts that the certificates of a resource's engines are made from.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Trust {
+    resource_id: String,
+    replicas: BTreeSet<String>,
+    /// None only until the first node of this release has registered.
+    key: Option<String>,
+    has_earlier_nodes: bool,
+}
+
+impl Trust {
+    /// Gives the region its key, if it has none.
+    pub(crate) async fn begin(catalog: &Catalog) -> Result<(), CatalogError> {
+        let fresh = ReplicationAuthority::make_key().expect("the system has random numbers");
+        RegionSecret::agree(catalog, SECRET, fresh).await.map(drop)
+    }
+
+    /// The facts of a DB instance or an Aurora cluster.
+    pub(crate) fn of(view: &View, resource_id: &str) -> Result<Trust, CatalogError> {
+        let (mut name, mut replicas) = (None, BTreeSet::new());
+        view.visit(|id, _, instance: &Instance| {
+            if instance.resource_id == resource_id {
+                name = Some(id.to_owned());
+            }
+        })?;
+        view.visit(|_, _, instance: &Instance| {
+            if name.is_some() && instance.source == name {
+                replicas.insert(instance.resource_id.clone());
+            }
+        })?;
+        view.visit(|_, _, cluster: &Cluster| {
+            if cluster
+                .replicates
+                .as_ref()
+                .is_some_and(|source| source.resource_id == resource_id)
+            {
+                replicas.insert(cluster.resource_id.clone());
+            }
+        })?;
+        Ok(Trust {
+            resource_id: resource_id.to_owned(),
+            replicas,
+            key: view
+                .read::<RegionSecret>(SECRET)?
+                .map(|secret| secret.record.text),
+            has_earlier_nodes: !view
+                .select(|node: &NodeRecord| !node.separates_replication)?
+                .is_empty(),
+        })
+    }
+
+    /// A server's certificate. Beside the region's root it has the authorities whose clients the server admits.
+    pub(crate) fn server(
+        &self,
+        issuer: &EngineIssuer,
+        names: Vec<String>,
+    ) -> io::Result<IssuedCertificate> {
+        let mut issued = issuer.server(names).map_err(io::Error::other)?;
+        let Some(key) = &self.key else {
+            return Ok(issued);
+        };
+        // MySQL reloads its certificate only if the list has all of its issuers.
+        let last = issued.chain_pem.rfind("-----BEGIN").unwrap_or(0);
+        issued.root_pem += &issued.chain_pem[last..];
+        for resource_id in self.replicas.iter().chain([&self.resource_id]) {
+            let authority = ReplicationAuthority::of(key, resource_id).map_err(io::Error::other)?;
+            issued.root_pem += authority.certificate_pem();
+        }
+        Ok(issued)
+    }
+
+    /// Whether a certificate of [`Trust::client`] also serves for later facts of the same resource.
+    pub(crate) fn has_same_client(&self, later: &Trust) -> bool {
+        (&self.key, self.has_earlier_nodes) == (&later.key, later.has_earlier_nodes)
+    }
+
+    /// The certificate with which the resource's engines follow.
+    pub(crate) fn client(&self, issuer: &EngineIssuer) -> io::Result<IssuedCertificate> {
+        let issued = match self.key.as_ref().filter(|_| !self.has_earlier_nodes) {
+            Some(key) => ReplicationAuthority::of(key, &self.resource_id)
+                .and_then(|own| own.client(REPLICATION_ROLE, issuer)),
+            None => issuer.client(REPLICATION_ROLE),
+        };
+        issued.map_err(io::Error::other)
+    }
+}

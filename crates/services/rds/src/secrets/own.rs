@@ -1,0 +1,375 @@
+//! Users' own secrets: versions with stages, tags, and deletion after a recovery window. They do not rotate.
+
+use std::collections::BTreeMap;
+
+use rand::distr::{Alphanumeric, SampleString};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Record, Stored, Txn};
+use quorate_kms::{bind, require_usable};
+
+use crate::model::secret::SecretVersion;
+use crate::secrets::service::{Asked, CURRENT, PREVIOUS};
+use crate::secrets::wire::{Refusal, date};
+
+/// Every process of a region holds a copy of the catalog.
+const SECRETS_MAX: usize = 1_000;
+const RECORD_BYTES_MAX: usize = 256 << 10;
+/// AWS's bound.
+const VALUE_BYTES_MAX: usize = 65_536;
+
+/// A secret. Id in the catalog: its name.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct OwnSecret {
+    /// The end of its ARN.
+    suffix: String,
+    created_at: UnixMillis,
+    changed_at: UnixMillis,
+    pub(super) goes_at: Option<UnixMillis>,
+    description: Option<String>,
+    /// As the user named it.
+    key: Option<String>,
+    /// The key that this name meant then.
+    #[serde(default)]
+    pub(super) bound_key: Option<String>,
+    tags: BTreeMap<String, String>,
+    /// The id of each stage's version. A version without a stage is dropped.
+    stages: BTreeMap<String, String>,
+    versions: BTreeMap<String, Version>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Version {
+    created_at: UnixMillis,
+    /// `SecretString` or `SecretBinary`.
+    member: String,
+    value: String,
+}
+
+impl Record for OwnSecret {
+    const TABLE: &'static str = "secrets/secret";
+    const VERSION: u32 = 1;
+}
+
+fn require(holds: bool, why: &str) -> Result<(), Refusal> {
+    holds
+        .then_some(())
+        .ok_or_else(|| Refusal::new("InvalidParameterException", why))
+}
+
+impl OwnSecret {
+    fn stages_of(&self, version: &str) -> Vec<&String> {
+        self.stages
+            .iter()
+            .filter(|(_, its)| *its == version)
+            .map(|(stage, _)| stage)
+            .collect()
+    }
+
+    fn move_stage(&mut self, stage: &str, to: &str) {
+        if let Some(from) = self.stages.insert(stage.to_owned(), to.to_owned())
+            && stage == CURRENT
+            && from != to
+        {
+            self.stages.insert(PREVIOUS.to_owned(), from);
+        }
+    }
+
+    fn require_live(&self) -> Result<(), Refusal> {
+        let why =
+            "You can't perform this operation on the secret because it was marked for deletion.";
+        self.goes_at.map_or(Ok(()), |_| {
+            Err(Refusal::new("InvalidRequestException", why))
+        })
+    }
+}
+
+impl Asked<'_> {
+    /// The secret that the request names, if it is a user's.
+    pub(super) fn own(&self) -> Result<Option<Stored<OwnSecret>>, Refusal> {
+        let (asked, view) = (
+            self.text("SecretId").unwrap_or_default(),
+            self.catalog.view(),
+        );
+        let Some(rest) = asked.strip_prefix(&self.arn("")) else {
+            return Ok(view.read(asked)?);
+        };
+        let (name, suffix) = rest.rsplit_once('-').unwrap_or_default();
+        Ok(view
+            .read::<OwnSecret>(name)?
+            .filter(|stored| stored.record.suffix == suffix)
+            .or(view.read(rest)?))
+    }
+
+    pub(super) async fn answer_own(
+        &self,
+        operation: &str,
+        stored: &Stored<OwnSecret>,
+    ) -> Result<Value, Refusal> {
+        let (name, mut secret) = (&stored.id, stored.record.clone());
+        let answer = match operation {
+            "GetSecretValue" => return Ok(self.signed(name, &secret, self.own_value(&secret)?)),
+            "DescribeSecret" => return Ok(self.own_entry(stored, "VersionIdsToStages")),
+            "GetResourcePolicy" => return Ok(self.signed(name, &secret, json!({}))),
+            "ListSecretVersionIds" => {
+                let versions = secret.versions.iter().map(|(id, it)| json!({ "VersionId": id, "VersionStages": secret.stages_of(id), "CreatedDate": date(it.created_at) }));
+                return Ok(self.signed(
+                    name,
+                    &secret,
+                    json!({ "Versions": Vec::from_iter(versions) }),
+                ));
+            }
+            "PutSecretValue" | "UpdateSecret" | "TagResource" | "UntagResource" => {
+                self.change(&mut secret)?
+            }
+            "UpdateSecretVersionStage" => self.change_stage(&mut secret)?,
+            "RestoreSecret" => {
+                secret.goes_at = None;
+                json!({})
+            }
+            "DeleteSecret" => {
+                let days = self.member("RecoveryWindowInDays")?.unwrap_or(30_u64);
+                require(
+                    (7..=30).contains(&days),
+                    "RecoveryWindowInDays value must be between 7 and 30 days (inclusive).",
+                )?;
+                if self.member("ForceDeleteWithoutRecovery")? == Some(true) {
+                    self.catalog.commit(Txn::new().remove(stored)).await?;
+                    return Ok(self.signed(
+                        name,
+                        &secret,
+                        json!({ "DeletionDate": date(UnixMillis::now()) }),
+                    ));
+                }
+                json!({ "DeletionDate": date(*secret.goes_at.get_or_insert(UnixMillis(UnixMillis::now().0 + days * 86_400_000))) })
+            }
+            other => return Err(Refusal::not_offered(other)),
+        };
+        self.catalog
+            .commit(Txn::new().replace(stored, settled(&mut secret)?))
+            .await?;
+        Ok(self.signed(name, &secret, answer))
+    }
+
+    pub(super) async fn create(&self) -> Result<Value, Refusal> {
+        let name = self.text("Name").unwrap_or_default();
+        let is_name = (1..=512).contains(&name.len())
+            && name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "/_+=.@-".contains(c));
+        require(
+            is_name,
+            "Invalid name. Must be a valid name containing alphanumeric characters, or any of the following: -/_+=.@",
+        )?;
+        require(
+            self.member::<Vec<Value>>("AddReplicaRegions")?
+                .unwrap_or_default()
+                .is_empty(),
+            "Replicas of secrets are not offered.",
+        )?;
+        let all = self.catalog.list::<OwnSecret>().await?;
+        if let Some(Stored { record, .. }) = all.iter().find(|stored| stored.id == name) {
+            record.require_live()?;
+            // An SDK repeats a call whose answer was lost.
+            if self
+                .text("ClientRequestToken")
+                .is_some_and(|token| record.versions.contains_key(token))
+            {
+                return Ok(self.signed(name, record, self.change(&mut record.clone())?));
+            }
+            return Err(Refusal::new(
+                "ResourceExistsException",
+                format!("The operation failed because the secret {name} already exists."),
+            ));
+        }
+        if all.len() >= SECRETS_MAX {
+            return Err(Refusal::new(
+                "LimitExceededException",
+                format!("A region has at most {SECRETS_MAX} secrets."),
+            ));
+        }
+        let mut secret = OwnSecret {
+            suffix: Alphanumeric.sample_string(&mut rand::rng(), 6),
+            created_at: UnixMillis::now(),
+            ..OwnSecret::default()
+        };
+        let answer = self.change(&mut secret)?;
+        self.catalog
+            .commit(Txn::new().insert(name, settled(&mut secret)?))
+            .await?;
+        Ok(self.signed(name, &secret, answer))
+    }
+
+    /// Takes in whichever of description, key, tags and value the request has.
+    fn change(&self, secret: &mut OwnSecret) -> Result<Value, Refusal> {
+        secret.require_live()?;
+        secret.description = self.member("Description")?.or(secret.description.take());
+        self.change_key(secret)?;
+        for mut tag in self
+            .member::<Vec<BTreeMap<String, String>>>("Tags")?
+            .unwrap_or_default()
+        {
+            secret.tags.insert(
+                tag.remove("Key").unwrap_or_default(),
+                tag.remove("Value").unwrap_or_default(),
+            );
+        }
+        let removed: Vec<String> = self.member("TagKeys")?.unwrap_or_default();
+        secret.tags.retain(|key, _| !removed.contains(key));
+        let (member, value, bytes) = match (self.text("SecretString"), self.text("SecretBinary")) {
+            (None, None) => return Ok(json!({})),
+            (Some(text), None) => ("SecretString", text, text.len()),
+            (None, Some(base64)) => (
+                "SecretBinary",
+                base64,
+                base64.trim_end_matches('=').len() * 3 / 4,
+            ),
+            _ => {
+                return Err(Refusal::new(
+                    "InvalidParameterException",
+                    "You can't specify both a binary secret value and a string secret value.",
+                ));
+            }
+        };
+        require_usable(self.catalog.view(), secret.bound_key.as_deref())
+            .map_err(Refusal::of_encryption)?;
+        require(
+            bytes <= VALUE_BYTES_MAX,
+            "A secret's value has at most 65536 bytes.",
+        )?;
+        let id = self
+            .member("ClientRequestToken")?
+            .unwrap_or_else(|| SecretVersion::random().id);
+        match secret.versions.get(&id) {
+            Some(known) if known.value == value => {}
+            Some(_) => {
+                return Err(Refusal::new(
+                    "ResourceExistsException",
+                    "You can't modify an existing version, you can only create a new version.",
+                ));
+            }
+            None => {
+                secret.versions.insert(
+                    id.clone(),
+                    Version {
+                        created_at: UnixMillis::now(),
+                        member: member.to_owned(),
+                        value: value.to_owned(),
+                    },
+                );
+                let mut stages: Vec<String> = self.member("VersionStages")?.unwrap_or_default();
+                if stages.is_empty() || secret.stages.is_empty() {
+                    stages.push(CURRENT.to_owned());
+                }
+                stages
+                    .iter()
+                    .for_each(|stage| secret.move_stage(stage, &id));
+            }
+        }
+        Ok(json!({ "VersionId": id, "VersionStages": secret.stages_of(&id) }))
+    }
+
+    fn change_key(&self, secret: &mut OwnSecret) -> Result<(), Refusal> {
+        if let Some(name) = self.member::<String>("KmsKeyId")? {
+            require_usable(self.catalog.view(), secret.bound_key.as_deref())
+                .map_err(Refusal::of_decryption)?;
+            secret.bound_key =
+                Some(bind(self.catalog.view(), &name).map_err(Refusal::of_encryption)?);
+            secret.key = Some(name);
+        }
+        Ok(())
+    }
+
+    fn change_stage(&self, secret: &mut OwnSecret) -> Result<Value, Refusal> {
+        secret.require_live()?;
+        let (stage, to) = (
+            self.text("VersionStage").unwrap_or_default(),
+            self.text("MoveToVersionId"),
+        );
+        let holder = secret.stages.get(stage).map(String::as_str);
+        require(
+            holder == self.text("RemoveFromVersionId") || holder == to,
+            "RemoveFromVersionId must name the version that has the staging label.",
+        )?;
+        require(
+            to.is_some() || stage != CURRENT,
+            "You can only move staging label AWSCURRENT to a different secret version.",
+        )?;
+        match to {
+            Some(to) if secret.versions.contains_key(to) => secret.move_stage(stage, to),
+            Some(_) => return Err(Refusal::no_version()),
+            None => drop(secret.stages.remove(stage)),
+        }
+        Ok(json!({}))
+    }
+
+    fn own_value(&self, secret: &OwnSecret) -> Result<Value, Refusal> {
+        secret.require_live()?;
+        require_usable(self.catalog.view(), secret.bound_key.as_deref())
+            .map_err(Refusal::of_decryption)?;
+        let (stage, asked) = (self.text("VersionStage"), self.text("VersionId"));
+        let staged = secret
+            .stages
+            .get(stage.unwrap_or(CURRENT))
+            .map(String::as_str);
+        let id = asked
+            .or(staged)
+            .filter(|id| stage.is_none() || Some(*id) == staged);
+        let (id, version) = id
+            .and_then(|id| secret.versions.get_key_value(id))
+            .ok_or_else(Refusal::no_version)?;
+        Ok(
+            json!({ "VersionId": id, &version.member: version.value, "VersionStages": secret.stages_of(id), "CreatedDate": date(version.created_at) }),
+        )
+    }
+
+    /// A list and a description have different names for the `stages`.
+    pub(super) fn own_entry(
+        &self,
+        Stored { id, record, .. }: &Stored<OwnSecret>,
+        stages: &str,
+    ) -> Value {
+        let entry = json!({
+            "Description": record.description, "KmsKeyId": record.key, "RotationEnabled": false,
+            "CreatedDate": date(record.created_at), "LastChangedDate": date(record.changed_at), "DeletedDate": record.goes_at.map(date),
+            "Tags": Vec::from_iter(record.tags.iter().map(|(key, value)| json!({ "Key": key, "Value": value }))),
+            stages: BTreeMap::from_iter(record.versions.keys().map(|version| (version, record.stages_of(version)))),
+        });
+        self.signed(id, record, entry)
+    }
+
+    fn signed(&self, name: &str, secret: &OwnSecret, mut answer: Value) -> Value {
+        answer["ARN"] = json!(self.arn(&format!("{name}-{}", secret.suffix)));
+        answer["Name"] = json!(name);
+        answer
+    }
+
+    /// The error does not quote the value, which may be the secret.
+    pub(super) fn member<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Refusal> {
+        let read = Option::deserialize(self.body.get(name).unwrap_or(&Value::Null));
+        read.map_err(|_| {
+            Refusal::new(
+                "InvalidParameterException",
+                format!("{name} is not of its type."),
+            )
+        })
+    }
+}
+
+/// The secret as it is to be stored.
+fn settled(secret: &mut OwnSecret) -> Result<&OwnSecret, Refusal> {
+    secret.changed_at = UnixMillis::now();
+    secret
+        .versions
+        .retain(|id, _| secret.stages.values().any(|staged| staged == id));
+    quorate_wire::tags::check_tag_map(&secret.tags)
+        .map_err(|why| Refusal::new("InvalidParameterException", why))?;
+    require(
+        json!(secret).to_string().len() <= RECORD_BYTES_MAX,
+        "A secret has at most 256 KiB, with all its versions.",
+    )?;
+    Ok(secret)
+}
