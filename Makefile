@@ -17,7 +17,7 @@ PACKAGES := $(TARGET)/packages
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-aurora simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts bench-testing flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-aurora simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench-all bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts bench-serverless bench-security bench-testing flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -101,9 +101,10 @@ tidy: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing bench/backups bench/disasters.py bench/testing.py
+	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/serverless.py bench/security.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check
-	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging)
+	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging bench/all)
 
 unit: ## The tests of the crates.
 	@scripts/unit
@@ -183,7 +184,11 @@ $(VENV)/ready: tests/requirements.txt
 	$(PYTHON) -m pip install --quiet --disable-pip-version-check --requirement tests/requirements.txt
 	@touch $@
 
-bench: install $(VENV)/ready ## The figures of docs/benchmarks.md, in one run (BENCH_ARGS="--only failover").
+bench-all: install roots $(VENV)/ready ## The figures of docs/benchmarks.md, in one run (as root).
+	cargo build --release --package quorate --bin quorate --example dynamodb_load
+	bench/all $(PYTHON) $(abspath $(TARGET))/release
+
+bench: install $(VENV)/ready ## PostgreSQL's failovers and throughput, and an idle region (BENCH_ARGS="--only failover").
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/bench.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
 
@@ -215,6 +220,15 @@ bench-aurora: install roots $(VENV)/ready ## Aurora beside a Multi-AZ instance, 
 bench-aurora-parts: install $(VENV)/ready ## Short runs of Aurora's parts (BENCH_ARGS="--only failover --failovers 3").
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/aurora.py --quorate $(TARGET)/dist/quorate $(BENCH_ARGS)
+
+bench-serverless: install $(VENV)/ready ## The time to wake a paused cluster, and the cost of a hundred (BENCH_ARGS="--clusters 0 --mb 20000").
+	cargo build --profile dist --package quorate
+	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests $(PYTHON) bench/serverless.py $(BENCH_ARGS)
+
+bench-security: install $(VENV)/ready ## The cost of sealing and of policies (BENCH_ARGS="--before PROGRAM").
+	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
+	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests $(PYTHON) bench/security.py \
+		--load $(TARGET)/dist/examples/dynamodb_load $(BENCH_ARGS)
 
 bench-testing: install $(VENV)/ready ## The start, a table, an instance and a reset in the mode for tests.
 	cargo build --profile dist --package quorate

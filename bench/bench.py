@@ -81,7 +81,7 @@ def idle(region, seconds):
 
 def throughput(region, folder, seconds, rounds):
     """pgbench through the endpoint against the same pair of servers set up by hand, in turns."""
-    with HandMadePair(region.primary_conf(), folder / "pair", region.engine_account()) as pair:
+    with HandMadePair(region.primary_conf(), folder / "pair", "nobody") as pair:
         for target in (region.pgbench_target("bench"), pair.pgbench_target()):
             pgbench(target, ["-i", "-q", "-s", str(SCALE)])
         print("\n| case | clients | endpoint, tps | by hand, tps | ratio | p of endpoint, ms | p by hand, ms |")

@@ -26,11 +26,16 @@ class HandMadePair:
         self.bin = sorted(Path("/usr/lib/postgresql").glob("*/bin"))[-1]
         lines = conf.read_text().splitlines()
         self.parameters = [l for l in lines if "=" in l and l.split("=")[0].strip() not in OWN]
+        self.tls = conf.parents[1] / "tls"
         self.ports = {"primary": free_port(), "standby": free_port()}
 
     def __enter__(self):
         self.folder.mkdir()
         self.give(self.folder)
+        # Only the instance's own account reads its keys.
+        for file in self.tls.iterdir():
+            self.give(shutil.copy(file, self.folder))
+        self.parameters = [line.replace(str(self.tls), str(self.folder)) for line in self.parameters]
         primary, standby = self.folder / "primary", self.folder / "standby"
         self.run("initdb", "--data-checksums", "-U", "bench", "-D", primary, "--locale", "C.UTF-8", "-E", "UTF8")
         self.configure(primary, "primary", f"synchronous_standby_names = '{STANDBY}'")
@@ -86,7 +91,7 @@ class HandMadePair:
             time.sleep(0.1)
 
     def run(self, program, *arguments):
-        """Runs one of PostgreSQL's programs as the account that engines run as."""
+        """Runs one of PostgreSQL's programs as the pair's account."""
         command = [self.bin / program, *arguments]
         if os.getuid() == 0:
             command = ["setpriv", f"--reuid={self.account}", f"--regid={pwd.getpwnam(self.account).pw_gid}",

@@ -134,9 +134,6 @@ class BenchRegion:
         node = self.data / "regions" / "us-east-1" / "nodes" / primary["node"]
         return next(node.glob("members/*/data/postgresql.conf"))
 
-    def engine_account(self):
-        return self.primary_conf().owner()
-
     def nodes(self):
         return json.loads(self.command("zone", "list", "--json"))
 
