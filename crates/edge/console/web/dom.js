@@ -108,6 +108,16 @@ export function form(submit, ...children) {
 }
 
 /**
+ * A row keeps its elements while others come and go. Otherwise the link or button that a user is about to press would become
+ * that of another row.
+ * @param {Child[]} cells The first one names the row, by its link if it has one: names repeat across regions.
+ */
+function tableRow(cells) {
+  const all = cells.map((cell) => h("td", {}, cell));
+  return h("tr", { "data-key": all[0]?.querySelector("a")?.hash ?? all[0]?.textContent }, all);
+}
+
+/**
  * @param {Child[]} heads
  * @param {Child[][]} rows
  */
@@ -121,16 +131,6 @@ export function table(heads, rows) {
       heads.map((text) => (text ? h("th", { scope: "col" }, text) : h("td"))),
     ),
   );
-  const body = h(
-    "tbody",
-    {},
-    rows.map((cells) =>
-      h(
-        "tr",
-        {},
-        cells.map((cell) => h("td", {}, cell)),
-      ),
-    ),
-  );
+  const body = h("tbody", {}, rows.map(tableRow));
   return h("div", { class: "scrolls", tabindex: 0 }, h("table", {}, head, body));
 }

@@ -33,14 +33,20 @@ export function now() {
   return Date.now() + state.clockAheadMs;
 }
 
+/** A browser may leave a link active after a drag or a context menu. */
+const PRESS_MS_MAX = 3_000;
+
 let isDue = false;
 
 export function redraw() {
   if (isDue) return;
   isDue = true;
-  requestAnimationFrame(() => {
-    isDue = false;
-    state.draw();
+  const latest = performance.now() + PRESS_MS_MAX;
+  requestAnimationFrame(function draw(at) {
+    // A click is lost if its target moves between press and release.
+    isDue = at < latest && Boolean(document.querySelector("#page :is(a, button):active"));
+    if (isDue) requestAnimationFrame(draw);
+    else state.draw();
   });
 }
 

@@ -151,5 +151,9 @@ export function taskButton(region, task, of) {
     dialog.body.append(taskForm(dialog, region, task));
     /** @type {HTMLElement | null} */ (dialog.body.querySelector("[name]"))?.focus();
   };
-  return button(`${task.title}…`, open, { "class": task.destroys && !task.unless && "danger", "aria-label": name });
+  return button(`${task.title}…`, open, {
+    "class": task.destroys && !task.unless && "danger",
+    "aria-label": name,
+    "data-key": name,
+  });
 }
