@@ -298,6 +298,7 @@ export const KOREAN = {
   "Tabs": "탭",
   "Tags": "태그",
   "Take a snapshot": "스냅샷 생성",
+  "Unit": "단위",
   "Takes effect": "적용 시점",
   "The API's full description": "API 응답 전체",
   "The Data API cannot return this type. Cast the column to text, or use a client from the Connect tab.":

@@ -14,9 +14,10 @@ use crate::settings::{SettingContext, SettingInfo, SettingType, SettingsTaken};
 /// [`EngineError::Sql`].
 pub async fn describe_settings(client: &Client) -> Result<Vec<SettingInfo>, EngineError> {
     // Options for developers switch checks off or stop the server, except the two that force parallel plans.
+    // As at AWS, a description begins with the unit.
     const QUERY: &str = "
         SELECT name, CASE WHEN category = 'Developer Options' AND name NOT LIKE '%parallel%' THEN 'internal' ELSE context END,
-               vartype, min_val, max_val, coalesce(enumvals, '{}'), concat_ws(' ', short_desc, extra_desc)
+               vartype, min_val, max_val, coalesce(enumvals, '{}'), concat_ws(' ', '(' || unit || ')', short_desc, extra_desc)
         FROM pg_settings WHERE category <> 'Customized Options' ORDER BY name";
     let doing = || EngineError::sql("ask for the settings");
     let rows = client.query(QUERY, &[]).await.map_err(doing())?;

@@ -66,6 +66,7 @@ export function parametersTab(subject, region) {
       .map((one) => [
         one.ParameterName,
         h(isSet(one) ? "strong" : "span", {}, one.ParameterValue ?? t("default")),
+        /^\((\w+)\)/.exec(one.Description ?? "")?.[1],
         one.IsModifiable !== "true"
           ? t("cannot be changed")
           : one.ApplyType === "static" || one.ChangeType === "requires-reboot"
@@ -74,7 +75,7 @@ export function parametersTab(subject, region) {
         one.IsModifiable === "true" &&
           taskButton(region, edit(one, described[`${group}s`][0][familyKey]), one.ParameterName),
       ]);
-    return listing([t("Name"), t("Value"), t("Takes effect"), ""], rows, t("There are none."));
+    return listing([t("Name"), t("Value"), t("Unit"), t("Takes effect"), ""], rows, t("There are none."));
   };
   const about = isDefault
     ? t("{name} cannot be changed. The first change makes a new group.", { name })
