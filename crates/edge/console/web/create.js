@@ -11,6 +11,7 @@ import {
   classField,
   databaseVersions,
   engineFields,
+  multiAzField,
   nameField,
   nodeTypeField,
 } from "./offers.js";
@@ -43,7 +44,7 @@ const FORMS = {
       AllocatedStorage: { label: t("Storage in GiB"), value: 20 },
       DBName: DATABASE,
       ...MASTER,
-      MultiAZ: { label: t("Multi-AZ: a standby in another zone"), value: true },
+      MultiAZ: multiAzField(true),
     },
     calls: (values) => [rds("CreateDBInstance", withPassword(values))],
   }),

@@ -106,3 +106,6 @@ export const capacityFields = ({ MinCapacity = 0, MaxCapacity = 4 }) => ({
   MinCapacity: { label: t("Least capacity in ACUs; 0 lets it pause"), value: Number(MinCapacity) },
   MaxCapacity: { label: t("Most capacity in ACUs"), value: Number(MaxCapacity) },
 });
+
+/** @type {(value: boolean) => Field} */
+export const multiAzField = (value) => ({ label: t("Multi-AZ: a standby in another zone"), value });

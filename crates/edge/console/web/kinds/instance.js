@@ -1,7 +1,7 @@
 // A DB instance: by itself, as a read replica, or as a member of a cluster.
 
 import { list, rds, send } from "../aws.js";
-import { WHEN, classField, nameField, zoneField } from "../offers.js";
+import { WHEN, classField, multiAzField, nameField, zoneField } from "../offers.js";
 import { resourceLink } from "../parts.js";
 import { t } from "../words.js";
 import { database } from "./database.js";
@@ -69,7 +69,7 @@ export async function describeInstance(region, DBInstanceIdentifier) {
       {
         title: t("Set Multi-AZ"),
         note: t("With a standby, each commit waits for a second zone."),
-        fields: { MultiAZ: { label: t("Multi-AZ: a standby in another zone"), value: it.MultiAZ === "true" }, ...WHEN },
+        fields: { MultiAZ: multiAzField(it.MultiAZ === "true"), ...WHEN },
         calls: modify,
       },
       it.MultiAZ === "true" && {
@@ -84,11 +84,13 @@ export async function describeInstance(region, DBInstanceIdentifier) {
     backups: {
       take: (DBSnapshotIdentifier) => rds("CreateDBSnapshot", { DBInstanceIdentifier, DBSnapshotIdentifier }),
       schedule: tasks.schedule,
-      restore: (name, at) => [
+      fields: { MultiAZ: multiAzField(it.MultiAZ === "true") },
+      restore: (name, at, { MultiAZ }) => [
         rds("RestoreDBInstanceToPointInTime", {
           SourceDBInstanceIdentifier: id,
           TargetDBInstanceIdentifier: name,
           RestoreTime: new Date(at).toJSON(),
+          MultiAZ,
         }),
       ],
     },

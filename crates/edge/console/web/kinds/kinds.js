@@ -28,7 +28,7 @@ import { describeTable } from "./table.js";
  * @property {{user: string, database?: string, secret?: string, holder?: HTMLElement, manage: Task}} [login] `holder` links to the resource that has its password.
  * @property {string[]} [instances] The DB instances that have its logs.
  * @property {{noun: string, name: string, status?: string, attach: (name: string) => Call}} [parameterGroup]
- * @property {{take: (name: string) => Call, schedule: Task, restore?: (name: string, at: number) => Call[]}} [backups]
+ * @property {{take: (name: string) => Call, schedule: Task, fields?: Task["fields"], restore?: (name: string, at: number, values: import("../task.js").Values) => Call[]}} [backups] `fields` are further settings of a restore.
  *
  * @typedef {(region: string, id: string) => Promise<Subject>} Describe
  * @typedef {(subject: Subject, region: string, kind: string) => import("../dom.js").Child} Tab

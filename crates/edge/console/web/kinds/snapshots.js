@@ -1,7 +1,7 @@
 // The snapshots of all services in one shape.
 
 import { caches, listAll, rds, tables } from "../aws.js";
-import { classField } from "../offers.js";
+import { classField, multiAzField } from "../offers.js";
 import { withMembers } from "./cluster.js";
 
 /**
@@ -27,8 +27,9 @@ async function ofInstances(region, DBInstanceIdentifier) {
     kind: "instance",
     status: it.Status,
     at: Date.parse(it.SnapshotCreateTime),
-    restore: ({ name }) => [
-      rds("RestoreDBInstanceFromDBSnapshot", { DBSnapshotIdentifier, DBInstanceIdentifier: name }),
+    fields: { MultiAZ: multiAzField(false) },
+    restore: ({ name, MultiAZ }) => [
+      rds("RestoreDBInstanceFromDBSnapshot", { DBSnapshotIdentifier, DBInstanceIdentifier: name, MultiAZ }),
     ],
     remove: rds("DeleteDBSnapshot", { DBSnapshotIdentifier }),
   }));

@@ -67,7 +67,7 @@ function timeLine(stretches, snapshots) {
 /** @type {import("../kinds/kinds.js").Tab} */
 export function backupsTab({ id, arn, engine, backups }, region, kind) {
   if (!backups) return null;
-  const { take, schedule, restore } = backups;
+  const { take, schedule, fields, restore } = backups;
   const moments = (/** @type {any[]} */ rows, /** @type {Snapshot[]} */ snapshots) => {
     const own = rows.filter((one) => one.engine === engine);
     /** @type {[number, number][]} */
@@ -94,7 +94,9 @@ export function backupsTab({ id, arn, engine, backups }, region, kind) {
       failures,
       taskButton(
         region,
-        restoreTask(region, kind, id, { at }, ({ name, at }) => restore(name, Date.parse(at))),
+        restoreTask(region, kind, id, { at, ...fields }, (values) =>
+          restore(values.name, Date.parse(values.at), values),
+        ),
         id,
       ),
     ];
