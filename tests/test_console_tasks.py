@@ -118,10 +118,13 @@ def test_a_multi_az_postgres_is_created_and_a_dropped_table_comes_back(page, reg
     local = f"{moment + timedelta(hours=9):%FT%T}".removesuffix(":00")
     task(page, "Restore: orders", {"Moment, in Asia/Seoul": local})
     expect(page.get_by_role("heading", name="orders-restored")).to_be_visible()
-    rds.wait_available("orders-restored")
+    assert rds.wait_available("orders-restored")["MultiAZ"]
     go(page, "Connect")
     page.reload()
     assert ask("table kept") == "42"
+    go(page, "Parameters")
+    page.get_by_label("Filter").fill("shared_buffers")
+    expect(page.get_by_role("cell", name="8kB", exact=True)).to_be_visible()
     delete(page, "orders-restored")
     delete(page, "orders")
 
@@ -354,6 +357,27 @@ def test_terraform_takes_the_code_of_each_form(page, region, tmp_path):
     (tmp_path / "main.tf").write_text(root)
     terraform("init")
     assert "9 to add" in terraform("plan")
+
+
+def test_a_link_keeps_its_resource_when_a_row_appears_above_it(page, region):
+    make_table(dynamodb(region), "below")
+    page.get_by_role("link", name="below", exact=True).focus()
+    make_table(dynamodb(region), "above")
+    expect(page.get_by_role("link", name="above", exact=True)).to_be_visible()
+    page.keyboard.press("Enter")
+    assert page.locator("h2.name").text_content() == "below"
+
+
+def test_the_page_holds_still_during_a_click(page, region):
+    make_table(dynamodb(region), "pressed")
+    page.get_by_role("link", name="pressed", exact=True).hover()
+    page.mouse.down()
+    page.evaluate("""() => new Promise((drawn) => {
+        addEventListener("hashchange", () => requestAnimationFrame(drawn));
+        location.hash = "alarms";
+    })""")
+    page.mouse.up()
+    expect(page.get_by_role("heading", name="pressed")).to_be_visible()
 
 
 @pytest.mark.parametrize("count", [12, 500])
