@@ -7,11 +7,11 @@ mod support;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_engines::EngineError;
 use quorate_engines::postgres::{
-    CancelOutcome, RewindOutcome, RunningPostgres, StopMode, TimelineId, create_slot, drop_slot,
-    follower_lag, replication_peers, server_state, slots, sync_waiters,
+    CancelOutcome, FollowerLag, RewindOutcome, RunningPostgres, StopMode, TimelineId, create_slot,
+    drop_slot, replication_peers, server_state, slots, sync_waiters,
 };
+use quorate_engines::{EngineError, ReplayWait};
 use support::{Bed, Member, READY, psql, stdout};
 
 const SHORT: Duration = Duration::from_secs(2);
@@ -35,10 +35,7 @@ async fn commits_wait_for_the_standby_which_can_be_promoted_and_the_old_primary_
     );
     assert!(peer.flush.unwrap() >= barrier);
     stdout(&first.psql(&ca, "INSERT INTO t VALUES (1)"));
-    let lag = follower_lag(&follower.admin().await.unwrap())
-        .await
-        .unwrap()
-        .unwrap();
+    let lag = follower.follower_lag().await.unwrap().unwrap();
     assert!(lag.streaming);
 
     a_commit_waits_while_the_standby_hangs(&ca, &first, &primary, &second).await;
@@ -212,5 +209,49 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
     assert_eq!(
         first.paths.data_state(),
         quorate_engines::postgres::DataState::Whole
+    );
+}
+
+async fn lag_when(follower: &RunningPostgres, fits: impl Fn(&FollowerLag) -> bool) -> FollowerLag {
+    let mut looks = tokio::time::interval(Duration::from_millis(20));
+    let began = looks.tick().await;
+    loop {
+        let lag = follower.follower_lag().await.unwrap().unwrap();
+        if fits(&lag) {
+            return lag;
+        }
+        assert!(looks.tick().await < began + READY, "{lag:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lag_names_its_delay_and_leaves_out_the_idle_time_before_it() {
+    let bed = Bed::new();
+    let (first, primary) = bed.primary("m1").await;
+    let (_second, follower) = bed.standby(&first, &primary, "m2").await;
+    stdout(&first.psql(&bed.ca(), "CREATE TABLE t (id int)"));
+    let admin = follower.admin().await.unwrap();
+    const IDLE: &str = "DO $$ BEGIN
+        WHILE (clock_timestamp() - pg_last_xact_replay_timestamp() > '1 s') IS NOT TRUE LOOP PERFORM pg_sleep(0.1); END LOOP;
+    END $$";
+    admin.batch_execute(IDLE).await.unwrap();
+
+    let began = std::time::Instant::now();
+    lag_when(&follower, |lag| lag.ms == Some(0)).await;
+    for statement in [
+        "ALTER SYSTEM SET recovery_min_apply_delay = '1h'",
+        "SELECT pg_reload_conf()",
+    ] {
+        admin.batch_execute(statement).await.unwrap();
+    }
+    // A commit may come before the reload.
+    let lag = lag_when(&follower, |lag| {
+        stdout(&first.psql(&bed.ca(), "INSERT INTO t VALUES (1)"));
+        lag.wait == Some(ReplayWait::Delay) && lag.ms > Some(0)
+    })
+    .await;
+    assert!(
+        Duration::from_millis(lag.ms.unwrap()) <= began.elapsed(),
+        "{lag:?}"
     );
 }

@@ -12,6 +12,7 @@ mod config;
 mod conninfo;
 mod controldata;
 mod fresh;
+mod lag;
 mod locales;
 mod logical_slots;
 mod marker;
@@ -50,15 +51,16 @@ pub use check::check_data;
 pub use config::PostgresConfig;
 pub use conninfo::Upstream;
 pub use controldata::{ControlData, raise_to};
+pub use lag::FollowerLag;
 pub use logical_slots::{CarriedSlots, LostSlot, SlotRecorder, SlotRetention, SlotTakeover};
 pub use marker::{MemberMarker, MemberRole};
 pub use modules::MAJORS as MODULE_MAJORS;
 pub use paths::{DataState, MemberPaths};
 pub use position::{TimelineId, WalPosition};
 pub use probe::{
-    FollowerLag, ReplicationPeer, ReplicationSlot, ServerState, create_slot, drop_slot,
-    end_async_streams, follower_lag, log_since_checkpoint, pending_restart, replication_peers,
-    server_state, slots, sync_waiters, waiting_for_sync,
+    ReplicationPeer, ReplicationSlot, ServerState, create_slot, drop_slot, end_async_streams,
+    log_since_checkpoint, pending_restart, replication_peers, server_state, slots, sync_waiters,
+    waiting_for_sync,
 };
 pub use roles::{Bootstrap, bootstrap, create_database, set_master_password};
 pub use running::{RunningPostgres, StopMode};

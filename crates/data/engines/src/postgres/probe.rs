@@ -7,7 +7,6 @@ use tokio_postgres::{Client, Row};
 
 use super::position::{TimelineId, WalPosition};
 use crate::error::EngineError;
-use crate::replay_wait::ReplayWait;
 
 /// Where a server stands in its log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,23 +78,6 @@ pub struct ReplicationSlot {
     /// `reserved`, `extended`, `unreserved` or `lost`: a lost one cannot be followed through any
     /// more.
     pub wal_status: Option<String>,
-}
-
-/// How far a follower lags behind what it knows of its upstream.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct FollowerLag {
-    /// Bytes of log that the upstream has sent word of and that are not applied.
-    pub bytes: u64,
-    /// Seconds since the last applied commit was made; 0 when everything received is applied.
-    /// `None` when no commit was applied since the start.
-    pub seconds: Option<f64>,
-    /// Whether it streams at this moment: else the figures stand still while the lag grows.
-    pub streaming: bool,
-    /// Whether it has stopped to apply what it receives: on order, or because its upstream was given more of something
-    /// than it has, as of `max_connections`. Then it goes on once it was started with as much.
-    pub paused: bool,
-    /// Why it applies nothing at this moment.
-    pub wait: Option<ReplayWait>,
 }
 
 /// Where the server stands.
@@ -253,51 +235,6 @@ pub async fn drop_slot(client: &Client, name: &str) -> Result<(), EngineError> {
     }
 }
 
-/// How far a follower lags; `None` on a server that does not follow.
-///
-/// # Errors
-/// [`EngineError::Sql`], [`EngineError::Unexpected`].
-pub async fn follower_lag(client: &Client) -> Result<Option<FollowerLag>, EngineError> {
-    const QUERY: &str = "
-        SELECT pg_is_in_recovery(),
-               greatest(w.latest_end_lsn, pg_last_wal_receive_lsn())::text,
-               pg_last_wal_replay_lsn()::text,
-               extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8,
-               coalesce(w.status = 'streaming', false),
-               CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
-               (SELECT wait_event = 'RecoveryApplyDelay' FROM pg_stat_get_activity(NULL)
-                 WHERE backend_type = 'startup'
-                   AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^Recovery(Conflict|ApplyDelay)'))
-          FROM (SELECT 1) one LEFT JOIN pg_stat_wal_receiver w ON true";
-    let rows = ask(client, "ask for the lag", QUERY, &[]).await?;
-    let row = rows.first().ok_or_else(|| unexpected("no row"))?;
-    if !get::<bool>(row, 0)? {
-        return Ok(None);
-    }
-    let replay = position(row, 2)?.unwrap_or_default();
-    let bytes = position(row, 1)?.unwrap_or(replay).bytes_since(replay);
-    let since: Option<f64> = get(row, 3)?;
-    let streaming: bool = get(row, 4)?;
-    let seconds = if bytes == 0 && streaming {
-        Some(0.0)
-    } else {
-        since.map(|s| s.max(0.0))
-    };
-    Ok(Some(FollowerLag {
-        bytes,
-        seconds,
-        streaming,
-        paused: get::<Option<bool>>(row, 5)?.unwrap_or(false),
-        wait: get::<Option<bool>>(row, 6)?.map(|is_delay| {
-            if is_delay {
-                ReplayWait::Delay
-            } else {
-                ReplayWait::Session
-            }
-        }),
-    }))
-}
-
 /// Ends the streams to all followers but the synchronous standby.
 ///
 /// # Errors
@@ -393,7 +330,7 @@ fn timeline_id(raw: i32) -> Result<TimelineId, EngineError> {
         .map_err(|_| unexpected(format!("timeline {raw}")))
 }
 
-fn unexpected(answer: impl Into<String>) -> EngineError {
+pub(super) fn unexpected(answer: impl Into<String>) -> EngineError {
     EngineError::Unexpected {
         doing: String::from("read the server's answer"),
         answer: answer.into(),

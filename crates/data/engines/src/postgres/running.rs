@@ -45,6 +45,8 @@ pub struct RunningPostgres {
     pub(super) admin: AdminConnections,
     /// The settings that the last reload passed over, with the reasons.
     pub(super) refused: Mutex<BTreeMap<String, String>>,
+    /// When a follower was last seen to have applied all that it knew of.
+    pub(super) caught_up_at: Mutex<Option<Instant>>,
 }
 
 /// The arguments that a server was started with.
@@ -86,6 +88,7 @@ impl RunningPostgres {
             modules,
             admin,
             refused: Mutex::default(),
+            caught_up_at: Mutex::default(),
         }
     }
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 
 use super::{
     CancelOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze, end_async_streams,
-    follower_lag, keep_password_users, keep_up, set_master_password, temporary,
+    keep_password_users, keep_up, set_master_password, temporary,
 };
 use crate::{
     Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
@@ -82,7 +82,7 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn is_streaming(&self) -> Result<bool, EngineError> {
-        let lag = follower_lag(&*self.admin().await?).await?;
+        let lag = self.follower_lag().await?;
         Ok(lag.is_some_and(|lag| lag.streaming))
     }
 

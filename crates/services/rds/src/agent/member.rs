@@ -163,8 +163,6 @@ pub(crate) struct Member {
     /// Rings when one of these is over.
     pub(crate) grown: Arc<Notify>,
     pub(crate) tries: Tries,
-    /// When a PostgreSQL follower last had applied all that it knew of.
-    pub(crate) caught_up_at: Option<std::time::Instant>,
     pub(crate) starts: Starts,
     pub(crate) last_step: Option<MemberStep>,
     /// A restart that was ordered is under way.
@@ -217,7 +215,6 @@ impl Member {
             analyzing: None,
             grown: Arc::default(),
             tries: Tries::default(),
-            caught_up_at: None,
             starts: Starts::default(),
             last_step: None,
             rebooting: false,

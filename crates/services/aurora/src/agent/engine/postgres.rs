@@ -11,8 +11,8 @@ use async_trait::async_trait;
 use quorate_base::Boxed;
 use quorate_engines::postgres::{
     Bootstrap, PostgresConfig, PostgresHost, PostgresServer, PostgresTools, PostgresUpgrade,
-    PostgresUpgradeTool, RunningPostgres, bootstrap, follower_lag, keep_up, log_since_checkpoint,
-    raise_to, renew_roles,
+    PostgresUpgradeTool, RunningPostgres, bootstrap, keep_up, log_since_checkpoint, raise_to,
+    renew_roles,
 };
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool, Upstream};
 use quorate_rds::agent::{StepError, application_name, listen_address};
@@ -400,18 +400,12 @@ impl Member {
     }
 }
 
-#[allow(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "a lag of years is cut short"
-)]
 async fn following(server: &RunningPostgres) -> Result<Following, EngineError> {
-    let lag = follower_lag(&*server.admin().await?).await?;
-    let seconds = lag.and_then(|lag| lag.seconds);
+    let lag = server.follower_lag().await?;
     Ok(Following {
         streams: lag.is_some_and(|lag| lag.streaming),
         paused: lag.is_some_and(|lag| lag.paused),
-        lag_ms: seconds.map(|seconds| (seconds.max(0.0) * 1_000.0) as u64),
+        lag_ms: lag.and_then(|lag| lag.ms),
         trouble: lag.and_then(|lag| lag.wait).map(|wait| wait.to_string()),
     })
 }

@@ -8,8 +8,7 @@ use tokio::net::TcpStream;
 
 use quorate_control::Progress;
 use quorate_engines::postgres::{
-    FollowerLag, RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, follower_lag,
-    pending_restart,
+    RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, pending_restart,
 };
 use quorate_engines::{MemberRole, StopMode};
 
@@ -25,18 +24,6 @@ use crate::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
 use crate::model::{EngineState, MemberReport, MemberState, Role, Takeover};
 
 impl Member {
-    /// The age of the last applied commit includes the time for which the source was idle before the lag began.
-    fn lag_ms(&mut self, lag: FollowerLag) -> Option<u64> {
-        if lag.streaming && lag.bytes == 0 {
-            self.caught_up_at = Some(Instant::now());
-        }
-        let behind_for = self
-            .caught_up_at
-            .filter(|_| lag.streaming)
-            .map(|at| at.elapsed().as_secs_f64());
-        lag.seconds.into_iter().chain(behind_for).map(millis).min()
-    }
-
     /// One round: follow the right upstream, with the right parameters, and say how far behind.
     pub(super) async fn supervise_postgres_follower(
         &mut self,
@@ -46,18 +33,16 @@ impl Member {
     ) -> Result<Progress, StepError> {
         self.note_address(look, server.config().await.listen)
             .await?;
-        let admin = server.admin().await?;
-        let lag = follower_lag(&admin).await?;
+        let lag = server.follower_lag().await?;
         let streaming = lag.is_some_and(|lag| lag.streaming);
         self.watch_data(look).await;
         self.storage_full = self.follower_lacks_room(facts);
-        let lag_ms = lag.and_then(|lag| self.lag_ms(lag));
         self.tell(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
             streaming,
             lag_bytes: lag.map(|lag| lag.bytes),
-            lag_ms,
+            lag_ms: lag.and_then(|lag| lag.ms),
             storage_full: self.storage_full,
             detail: self
                 .tries
@@ -85,7 +70,7 @@ impl Member {
             if self.keep_replica(look, server).await? {
                 return Ok(Progress::Done);
             }
-            keep_slots(&admin, &self.wanted_slots(look)).await?;
+            keep_slots(&*server.admin().await?, &self.wanted_slots(look)).await?;
             if look.instance().upgrade.is_some() {
                 // Its source stands still for a while, and is another one afterwards.
                 return self.upgrade_replica(look).await;
@@ -294,12 +279,4 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 async fn answers(address: SocketAddr) -> bool {
     let connected = tokio::time::timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
     matches!(connected, Ok(Ok(_)))
-}
-
-fn millis(seconds: f64) -> u64 {
-    // Lags are small and not negative; what does not fit is as good as the largest.
-    Duration::try_from_secs_f64(seconds)
-        .ok()
-        .and_then(|lag| u64::try_from(lag.as_millis()).ok())
-        .unwrap_or(u64::MAX)
 }
