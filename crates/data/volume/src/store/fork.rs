@@ -54,7 +54,7 @@ impl SegmentStore {
         let shared = source.layers();
         {
             let index = copy.index();
-            if index.coalesced_to != Lsn(0) || *copy.layers() != Layers::own(copy.number) {
+            if index.coalesced_to != Lsn(0) || copy.layers().all().ne([copy.number]) {
                 return Err(StoreError::Refused(
                     "a copy into a segment that holds something",
                 ));

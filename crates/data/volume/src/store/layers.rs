@@ -11,7 +11,7 @@
 //! - A layer that a segment has below its own is never written to. A page lies where the first of its layers has a row.
 
 use std::iter::Peekable;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
@@ -27,36 +27,43 @@ const FIRST_LAYER: u32 = 1 << 31;
 /// Layers that a segment reads through, at most: more of them make each read slow.
 const DEPTH_MAX: usize = 16;
 
+/// Rows of a shared layer whose pages are listed in memory, at most.
+pub(super) const LISTED_ROWS_MAX: usize = 4_096;
+
 /// Where a segment's pages lie.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Layers {
     /// What it writes, and looks at first.
     pub(super) own: u32,
     /// What it shares, or has shared, in the order in which it looks there.
     pub(super) below: Vec<u32>,
+    /// The pages of each small layer in `below`, in order. Each clone adds a layer to its source, and most have few pages:
+    /// with these lists, a read passes them without a search of the index.
+    #[serde(skip)]
+    listed: OnceLock<Vec<Option<Vec<PageId>>>>,
 }
 
 impl Layers {
-    pub(super) fn own(number: u32) -> Layers {
+    fn new(own: u32, below: Vec<u32>) -> Layers {
         Layers {
-            own: number,
-            below: Vec::new(),
+            own,
+            below,
+            listed: OnceLock::new(),
         }
+    }
+
+    pub(super) fn own(number: u32) -> Layers {
+        Layers::new(number, Vec::new())
     }
 
     /// Those of a segment that begins with what these show, and writes a layer of its own.
     pub(super) fn shared_by(&self, own: u32) -> Layers {
-        let below = self.all().collect();
-        Layers { own, below }
+        Layers::new(own, self.all().collect())
     }
 
     /// Those that are left once the first layer below is folded into the own one.
     pub(super) fn folded(&self) -> Layers {
-        let below = self.below.iter().skip(1).copied().collect();
-        Layers {
-            own: self.own,
-            below,
-        }
+        Layers::new(self.own, self.below.iter().skip(1).copied().collect())
     }
 
     /// Whether reads go through as many layers as they may.
@@ -76,6 +83,27 @@ pub(super) struct Found {
 }
 
 impl PageStore {
+    /// The layers below the own one that may have a page.
+    fn below_with(&self, layers: &Layers, page: PageId) -> impl Iterator<Item = u32> {
+        // A layer that cannot be listed is searched, and the search reports the damage.
+        let list = |layer: &u32| {
+            let rows = self
+                .pages_stored(*layer, PageId(0))
+                .take(LISTED_ROWS_MAX + 1);
+            let pages: Vec<PageId> = rows.collect::<Result<_, _>>().ok()?;
+            (pages.len() <= LISTED_ROWS_MAX).then_some(pages)
+        };
+        let listed = layers
+            .listed
+            .get_or_init(|| layers.below.iter().map(list).collect());
+        let has_page = move |pages: &Vec<PageId>| pages.binary_search(&page).is_ok();
+        layers
+            .below
+            .iter()
+            .zip(listed)
+            .filter_map(move |(layer, pages)| pages.as_ref().is_none_or(has_page).then_some(*layer))
+    }
+
     /// The newest version of a page at or below `at` in the first layer that has one.
     pub(super) fn newest_in(
         &self,
@@ -83,7 +111,7 @@ impl PageStore {
         page: PageId,
         at: Lsn,
     ) -> Result<Option<Found>, StoreError> {
-        for layer in layers.all() {
+        for layer in std::iter::once(layers.own).chain(self.below_with(layers, page)) {
             if let Some(version) = self.newest(layer, page, at)? {
                 let is_own = layer == layers.own;
                 return Ok(Some(Found { version, is_own }));
@@ -94,8 +122,8 @@ impl PageStore {
 
     /// Whether a layer below the own one has something of a page, which a page of zeros has to hide.
     pub(super) fn is_below(&self, layers: &Layers, page: PageId) -> Result<bool, StoreError> {
-        for layer in &layers.below {
-            if self.newest(*layer, page, Lsn(u64::MAX))?.is_some() {
+        for layer in self.below_with(layers, page) {
+            if self.newest(layer, page, Lsn(u64::MAX))?.is_some() {
                 return Ok(true);
             }
         }

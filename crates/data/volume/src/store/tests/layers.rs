@@ -1,5 +1,6 @@
 //! Segments that share pages: forks, what each writes afterwards, what is left when one goes.
 
+use super::super::layers::LISTED_ROWS_MAX;
 use super::super::{Entry, StoreError};
 use super::fixture::*;
 use crate::protocol::{Change, Lsn, PageId};
@@ -245,4 +246,25 @@ fn a_fork_as_of_another_record_or_into_something_is_refused() {
     assert!(refused(0, 1, 4), "it is a copy already");
     fixture.coalesce(2, 1, 1);
     assert!(refused(0, 2, 4));
+}
+
+#[test]
+fn a_page_is_found_in_listed_layers_and_in_those_too_large_to_list() {
+    let (fixture, many) = (Fixture::new(), LISTED_ROWS_MAX as u64 + 2);
+    forked(&fixture);
+    let mut last = 4;
+    for (copy, count) in (2..).zip([many, 0, 300]) {
+        // Each page has the number of its record.
+        let records = (last + 1..=last + count).map(|lsn| record(0, lsn, lsn, image("more")));
+        fixture.append(records.chain([create(copy)]).collect());
+        last += count;
+        fixture.coalesce(0, last, last);
+        fork(&fixture, 0, copy, last);
+        assert_eq!(fixture.read(0, last, last), page("more"));
+    }
+    assert_eq!(fixture.read(4, 0, last), page("One"));
+    for number in 5..=last {
+        assert_eq!(fixture.read(4, number, last), page("more"), "{number}");
+    }
+    assert_eq!(fixture.read(3, last, last), page(""));
 }
