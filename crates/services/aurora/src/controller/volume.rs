@@ -95,7 +95,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
         let decision = decide_repair(
             group,
             &RepairFacts {
-                nodes: &nodes,
+                nodes,
                 silent_ms: &silent_ms,
                 health: &health,
                 filled: filled.contains(&(group_index, group.epoch)),
@@ -148,7 +148,7 @@ fn change(stored: &Stored<Volume>, record: &Volume, what: &str) -> Plan {
 }
 
 fn new_group(world: &World) -> Option<Group> {
-    let places = decide_group(&nodes(world))?;
+    let places = decide_group(nodes(world))?;
     Some(Group {
         epoch: MembershipEpoch(1),
         next_copy: u32::try_from(places.len()).ok()?,
@@ -157,7 +157,11 @@ fn new_group(world: &World) -> Option<Group> {
     })
 }
 
-fn nodes(world: &World) -> Vec<SegmentNode> {
+fn nodes(world: &World) -> &[SegmentNode] {
+    world.segment_nodes.get_or_init(|| count_segments(world))
+}
+
+fn count_segments(world: &World) -> Vec<SegmentNode> {
     let mut held: BTreeMap<&NodeId, usize> = BTreeMap::new();
     let groups = world
         .volumes

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use std::sync::OnceLock;
 
 use quorate_base::NodeId;
 use quorate_control::{CatalogError, Roster, Stored, View};
@@ -12,6 +13,7 @@ use quorate_rds::controller::{ControllerConfig, World as Databases};
 use quorate_rds::model::SnapshotStatus;
 
 use crate::controller::AuroraConfig;
+use crate::decide::segments::SegmentNode;
 use crate::format::common_format;
 
 /// The catalog and the sessions at one moment.
@@ -25,6 +27,8 @@ pub(crate) struct World {
     pub(crate) volumes: BTreeMap<String, Stored<Volume>>,
     /// The newest format of volumes that every node reads.
     pub(crate) volume_format: u32,
+    /// Counted once for a look, as the count covers all volumes and each volume needs it.
+    pub(super) segment_nodes: OnceLock<Vec<SegmentNode>>,
 }
 
 impl Deref for World {
@@ -47,6 +51,7 @@ impl World {
             databases: Databases::look(view, roster, config)?,
             aurora: aurora.clone(),
             volume_format: common_format(view)?,
+            segment_nodes: OnceLock::new(),
             snapshots: view.list()?,
             backups: view.list()?,
             volumes: volumes.into_iter().map(|v| (v.id.clone(), v)).collect(),
