@@ -290,11 +290,13 @@ impl Member {
 
     /// False when there is an engine that did not stop in time.
     async fn stop_engine(&mut self, how: Stop) -> bool {
-        if let Some(engine) = &self.engine
-            && !engine.server.stop(how, STOP_TIMEOUT).await
-        {
-            tracing::warn!(resource = %self.resource_id, "an engine does not stop in time");
-            return false;
+        if let Some(engine) = &mut self.engine {
+            // A server that stops refuses checkpoints, and each refusal is a warning.
+            engine.checkpoints.shutdown().await;
+            if !engine.server.stop(how, STOP_TIMEOUT).await {
+                tracing::warn!(resource = %self.resource_id, "an engine does not stop in time");
+                return false;
+            }
         }
         self.drop_engine();
         true
