@@ -19,11 +19,17 @@ pub fn find_listener(at: SocketAddrV4) -> io::Result<Option<OwnedFd>> {
         return Ok(None);
     };
     let link = format!("socket:[{inode}]");
+    let mut pids = Vec::new();
     for process in fs::read_dir("/proc")? {
-        let name = process?.file_name();
-        let Some(pid) = name.to_str().and_then(|name| name.parse().ok()) else {
-            continue;
-        };
+        pids.extend(
+            process?
+                .file_name()
+                .to_str()
+                .and_then(|name| name.parse::<i32>().ok()),
+        );
+    }
+    // The server has usually just started, and older processes may have thousands of open files.
+    for pid in pids.into_iter().rev() {
         let Some(descriptor) = descriptor_of(pid, &link) else {
             continue;
         };
