@@ -99,6 +99,28 @@ def test_a_zone_that_missed_the_seeds_gets_all_items(whole, api):
     assert {item["pk"]["S"]: item for page in all_pages(api.scan, TableName="late") for item in page["Items"]} == ITEMS
 
 
+def test_a_zone_that_missed_the_seeds_and_a_split_gets_both_halves(whole, api):
+    """It comes back with the empty partitions that the seeded ones have replaced."""
+    away = next(zone for zone in ZONES if not whole.status()["leader"].startswith(zone))
+    pid = whole.node_pid(f"{away}-1")
+    begin_import(api, "split")
+    until(lambda: 'being seeded table="split"' in logs(whole), WITHIN_S, "the seeding begins", pause=0.005)
+    # The command takes longer than the seeding.
+    processes.send(pid, signal.SIGSTOP)
+    whole.zone("kill", away)
+    wait_active(api, "split", WITHIN_S)
+
+    def has_split():
+        (table,) = (table for table in whole.status()["tables"] if table["name"] == "split")
+        # There are six seeds, and the teams fill one of the index's beyond its bound.
+        return len(table["partitions"]) > 6
+
+    until(has_split, WITHIN_S, "a seeded partition has split")
+    whole.zone("start", away)
+    wait_for_replicas(whole)
+    check(whole, api, "split", ITEMS)
+
+
 def test_an_election_does_not_make_an_import_begin_anew(whole, api):
     wait_for_replicas(whole)
     leader, begun = whole.status()["leader"], 'being seeded table="elected"'

@@ -86,7 +86,7 @@ pub struct PartitionHost {
     calls: Arc<PartitionCalls>,
     region: Arc<Region>,
     /// What the replicas here are made in.
-    home: HomeId,
+    pub(super) home: HomeId,
     pub(super) replicas: Arc<Replicas>,
     pub(super) bells: Bells,
     /// Partitions of which something was on disk when the host was opened or came as a seed, and was not removed since.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_consensus::{GroupId, Origin, Voter};
-use quorate_dynamo_store::{Partition, PartitionId};
+use quorate_dynamo_store::{Partition, PartitionId, PartitionSpec, Store, StoreError};
 
 use crate::host::known::Known;
 use crate::host::machine::{PartitionMachine, SplitDone};
@@ -24,25 +24,18 @@ impl PartitionHost {
         let id = PartitionId(number.0);
         let voters = known.voters(record.founders());
         let spec = known.table_of(record).and_then(|t| spec_of(t, record));
-        let (Some(mut spec), true) = (spec, voters.len() == record.founders().len()) else {
+        let (Some(spec), true) = (spec, voters.len() == record.founders().len()) else {
             // Every replica has to begin with the same voters, so all of them must be known.
             return Ok(false);
         };
-        let left = record.split_off.and_then(|left| self.replicas.get(left));
-        let waits_for_split =
-            left.is_some_and(|left| left.partition.spec().range.contains(record.range.first));
         let partition = match self.store.partition(id)? {
             Some(partition) if partition.is_being_planted() => return Ok(false),
             Some(partition) => partition,
             // The left half has not split here yet: the split makes this one.
-            None if waits_for_split => return Ok(false),
-            None => {
-                // A founder applies the whole log, splits included. A replica that joins begins with the present range.
-                if let (Some(whole), ReplicaRole::Founds) = (record.began_with, role) {
-                    spec.range.last = whole.last;
-                }
-                self.store.create(id, spec)?
-            }
+            None if self.waits_for_split(record, known) => return Ok(false),
+            // A replica that joins begins with the present range.
+            None if role == ReplicaRole::Joins => self.store.create(id, spec)?,
+            None => create_founder(&self.store, id, spec, record)?,
         };
         let preferred = voters.iter().find(|v| v.node == record.preferred);
         let origin = Origin {
@@ -55,6 +48,19 @@ impl PartitionHost {
         };
         self.launch(number, partition, beginning).await?;
         Ok(true)
+    }
+
+    /// Whether the left half holds this partition's range here, or may take it when it starts.
+    fn waits_for_split(&self, record: &PartitionRecord, known: &Known) -> bool {
+        let Some(left) = record.split_off else {
+            return false;
+        };
+        match self.replicas.get(left) {
+            Some(left) => left.partition.spec().range.contains(record.range.first),
+            None => known.partition(left).is_some_and(|left| {
+                left.role_of(&self.config.own.node, self.home) == ReplicaRole::Founds
+            }),
+        }
     }
 
     async fn launch(
@@ -121,6 +127,22 @@ impl PartitionHost {
     }
 }
 
+/// A founder may get the log or a snapshot from before a split, so it takes the range that its partition began with.
+fn create_founder(
+    store: &Store,
+    id: PartitionId,
+    present: PartitionSpec,
+    record: &PartitionRecord,
+) -> Result<Partition, StoreError> {
+    let mut first = present.clone();
+    first.range.last = record.began_with.unwrap_or(record.range).last;
+    match store.create(id, first) {
+        // Older releases could make the right half first. This half begins with a snapshot, so it can do without that range.
+        Err(StoreError::Overlap) if record.split_off.is_some() => store.create(id, present),
+        created => created,
+    }
+}
+
 /// How the replicas of a partition came to be, which says what its log begins behind.
 enum Beginning {
     /// Empty, all at once.
@@ -139,6 +161,72 @@ impl Beginning {
             // Every split counts one further; what is made here counts from 0, until a snapshot brings its own count.
             Some(_) if partition.source().generation > 0 => Beginning::Split(origin),
             Some(_) => Beginning::Late,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use quorate_dynamo_lang::{KeySchema, ScalarType};
+    use quorate_dynamo_store::{PartitionKind, TableKey};
+
+    use super::*;
+    use crate::model::{HashRange, IndexNumber, PartitionState, TableNumber};
+
+    fn spec(first: u64, last: u64) -> PartitionSpec {
+        PartitionSpec {
+            table: TableKey(1),
+            range: quorate_dynamo_store::HashRange { first, last },
+            schema: KeySchema {
+                hash: vec![(String::from("pk"), ScalarType::S)],
+                range: Vec::new(),
+            },
+            local_indexes: Vec::new(),
+            global_indexes: Vec::new(),
+            ttl_attribute: None,
+            kind: PartitionKind::Base,
+        }
+    }
+
+    fn left_half(split_off: Option<PartitionNumber>) -> PartitionRecord {
+        PartitionRecord {
+            table_name: String::from("t"),
+            table: TableNumber(1),
+            index: IndexNumber::TABLE,
+            range: HashRange { first: 0, last: 4 },
+            began_with: Some(HashRange { first: 0, last: 9 }),
+            split_off,
+            preferred: "us-east-1a-1".parse().unwrap(),
+            replicas: Vec::new(),
+            state: PartitionState::Serving,
+            successors: Vec::new(),
+            stored_under: None,
+            backfilled: BTreeSet::new(),
+            homes: BTreeMap::new(),
+            founders: Vec::new(),
+            joined: BTreeSet::new(),
+            moving: None,
+        }
+    }
+
+    #[test]
+    fn only_a_founder_that_gets_a_snapshot_starts_after_its_right_half() {
+        let parent = Some(PartitionNumber(1));
+        for (split_off, has_right_half, last) in [
+            (None, false, Some(9)),
+            (parent, false, Some(9)),
+            (None, true, None),
+            (parent, true, Some(4)),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let store = Store::open(folder.path()).unwrap();
+            if has_right_half {
+                store.create(PartitionId(3), spec(5, 9)).unwrap();
+            }
+            let left = create_founder(&store, PartitionId(2), spec(0, 4), &left_half(split_off));
+            assert_eq!(left.ok().map(|left| left.spec().range.last), last);
         }
     }
 }
