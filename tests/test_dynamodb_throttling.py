@@ -2,6 +2,7 @@
 
 import re
 import urllib.request
+from contextlib import suppress
 
 import pytest
 from botocore.exceptions import ClientError
@@ -94,15 +95,15 @@ def test_raised_throughput_takes_effect(dynamodb):
         TableName=name, ProvisionedThroughput={"ReadCapacityUnits": 1, "WriteCapacityUnits": 900}
     )
 
-    def written():
-        try:
-            return dynamodb.put_item(TableName=name, Item=item("more"))
-        except dynamodb.exceptions.ProvisionedThroughputExceededException:
-            return None
+    accepted = []
 
-    until(written, 10, "a write under the raised limit", pause=0.05)
-    for n in range(20):
-        dynamodb.put_item(TableName=name, Item=item(str(n), 10))
+    def has_written_enough():
+        # The bucket is empty, so a quick client outruns the raised limit too.
+        with suppress(dynamodb.exceptions.ProvisionedThroughputExceededException):
+            accepted.append(dynamodb.put_item(TableName=name, Item=item("more", 100)))
+        return len(accepted) == 20
+
+    until(has_written_enough, 20, "2,000 units are written, which took half an hour before", pause=0.05)
 
 
 def test_a_batch_leaves_out_what_is_throttled(dynamodb):

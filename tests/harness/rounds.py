@@ -174,7 +174,9 @@ class Rounds:
         for earlier in self.ledgers[:-1]:
             earlier.compare().assert_clean()
         running = {row["node"] for row in self.region.zones() if row["state"] == "running"}
-        assert running == set(started), "the volume was rebuilt from those nodes, and from nothing else"
+        # A barred node is started again and again, and shows as running until it has missed its identity.
+        admitted = {node for node in running if (self.region.node_folder(node) / "identity").exists()}
+        assert admitted == set(started), f"the volume was rebuilt from {sorted(admitted)}, not from {sorted(started)}"
 
     def _admit(self, nodes):
         for node in nodes:
