@@ -6,6 +6,7 @@ import os
 import statistics
 import subprocess
 import time
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -34,8 +35,19 @@ def wait_archived(clusters: Any) -> None:
     until(is_archived, 120, "all logs are archived", pause=1)
 
 
+@contextlib.contextmanager
+def unhurried(region: Any) -> Iterator[None]:
+    """Runs the region with minutes of their real length. Short ones multiply the work on metrics."""
+    hurried = region.config.read_text()
+    region.config.write_text("")
+    region.start()
+    yield
+    region.stop()
+    region.config.write_text(hurried)
+
+
 def idle_cost(region: Any) -> str:
-    """Restarts the region with minutes of their real length, and measures all its processes."""
+    """Measures all processes of a region that has just started."""
 
     def figure(field: int) -> int:
         return sum(
@@ -43,18 +55,22 @@ def idle_cost(region: Any) -> str:
             for pid in processes.of_folder(region.folder)
         )
 
-    hurried = region.config.read_text()
-    region.config.write_text("")
-    region.start()
     # The start's own work is not part of the figure.
     time.sleep(IDLE_S)
     before = figure(11) + figure(12)
     time.sleep(IDLE_S)
     ticks = figure(11) + figure(12) - before
-    cost = f"{ticks / IDLE_S:.1f} % of a core, {figure(21) * os.sysconf('SC_PAGESIZE') / 1e6:.0f} MB"
-    region.stop()
-    region.config.write_text(hurried)
-    return cost
+    return f"{ticks / IDLE_S:.1f} % of a core, {figure(21) * os.sysconf('SC_PAGESIZE') / 1e6:.0f} MB"
+
+
+def first_answer(database: Any) -> float:
+    began = time.monotonic()
+    assert database.ask("select n from mark")[0][0] == 1
+    return time.monotonic() - began
+
+
+def summary(times: list[float]) -> str:
+    return f"median {statistics.median(times):.2f} s, worst {max(times):.2f} s"
 
 
 def wake_times(clusters: Any, runs: int) -> str:
@@ -62,15 +78,14 @@ def wake_times(clusters: Any, runs: int) -> str:
     for _ in range(runs):
         wait_asleep(clusters.region)
         until(lambda: clusters.region.status()["resources"][0]["engine"] == "down", 60, "the pause is complete")
-        began = time.monotonic()
-        assert database.ask("select n from mark")[0][0] == 1
-        times.append(time.monotonic() - began)
-    return f"median {statistics.median(times):.2f} s, worst {max(times):.2f} s"
+        times.append(first_answer(database))
+    return summary(times)
 
 
 def measure(region: Any, asked: argparse.Namespace) -> None:
     if asked.clusters:
-        print(f"| an empty region | {idle_cost(region)} |")
+        with unhurried(region):
+            print(f"| an empty region | {idle_cost(region)} |")
     region.start()
     kind: Any = MysqlClusters if asked.mariadb else Clusters
     clusters = kind(region)
@@ -85,7 +100,8 @@ def measure(region: Any, asked: argparse.Namespace) -> None:
         print(f"| bytes | {clusters.database('main').ask('select pg_database_size(current_database())')[0][0]} |")
     print(f"| a paused cluster's first answer | {wake_times(clusters, asked.runs)} |")
     if asked.clusters:
-        for name in (f"clone-{number}" for number in range(1, asked.clusters)):
+        names = ["main", *(f"clone-{number}" for number in range(1, asked.clusters))]
+        for name in names[1:]:
             clone = {
                 "SourceDBClusterIdentifier": "main",
                 "RestoreType": "copy-on-write",
@@ -93,11 +109,13 @@ def measure(region: Any, asked: argparse.Namespace) -> None:
             }
             clusters.api.restore_db_cluster_to_point_in_time(DBClusterIdentifier=name, **clone)
             clusters.add(name, name, DBInstanceClass="db.serverless")
-        print(f"| the same among {asked.clusters} | {wake_times(clusters, asked.runs)} |")
         wait_asleep(region)
         wait_archived(clusters)
         region.stop()
-        print(f"| {asked.clusters} paused clusters | {idle_cost(region)} |")
+        with unhurried(region):
+            print(f"| {asked.clusters} paused clusters | {idle_cost(region)} |")
+            woken = [clusters.database(name) for name in names[:: max(1, len(names) // asked.runs)]]
+            print(f"| first answers among them | {summary([first_answer(one) for one in woken])} |")
 
 
 if __name__ == "__main__":
