@@ -17,7 +17,7 @@ PACKAGES := $(TARGET)/packages
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
 
-.PHONY: help up build packed deb archive image test test-all quick install lint tidy applications previous roots prefixes clippy unit simulate simulate-volume simulate-aurora simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench-all bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts bench-serverless bench-security bench-testing flame clean
+.PHONY: help up build packed deb archive image test test-all quick install lint tidy tidy-rust tidy-scripts applications previous roots engine-roots prefixes clippy unit simulate simulate-volume simulate-aurora simulate-global integration driven released soak soak-aurora soak-region growth differential judge bench-all bench bench-backups bench-disasters bench-multi-az bench-dynamodb bench-elasticache bench-aurora bench-aurora-parts bench-serverless bench-security bench-testing flame clean
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -46,17 +46,17 @@ image: packed ## The container image, from the Debian package, with buildah, pod
 # Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
-# Roots wait for downloads, and the last crates leave a processor idle: they are made side by side.
+# Roots and Python's packages wait for downloads, so they are made beside the build.
 test: ## Install what is missing, then run every check, and the tests but for tests/long.txt.
 	@scripts/stage install $(MAKE) --no-print-directory install
-	@scripts/stage tidy $(MAKE) --no-print-directory tidy
-	@scripts/stage roots $(MAKE) --no-print-directory roots & beside=$$!; \
+	@scripts/stage tidy $(MAKE) --no-print-directory tidy-rust
+	@scripts/stage scripts-and-roots $(MAKE) --no-print-directory tidy-scripts engine-roots & beside=$$!; \
 		$(LINTED) scripts/stage build $(MAKE) --no-print-directory build BUILT='--workspace --all-targets'; built=$$?; \
 		wait $$beside && exit $$built
 	@$(LINTED) scripts/stage unit scripts/in-memory $(MAKE) --no-print-directory unit
 	@scripts/stage integration $(MAKE) --no-print-directory driven
 
-test-all: install applications previous prefixes ## The same with the long tests: before a release, and after changes to failover or storage.
+test-all: install applications previous roots prefixes ## The same with the long tests: before a release, and after changes to failover or storage.
 	@QUORATE_LONG=1 $(MAKE) --no-print-directory test
 
 install:
@@ -72,13 +72,16 @@ applications:
 previous: ## Build the last release, which tests/test_upgrade.py upgrades from.
 	@scripts/previous $(TARGET)/previous
 
-# Engines of another release of Debian, which some tests add to regions, and a Debian for the package: tests themselves reach no network.
-roots:
+# A Debian for the long tests of package and image.
+roots: engine-roots
+	@scripts/debian-root $(TARGET)/debian-root
+
+# Engines of another release of Debian, which some tests add to regions: tests themselves reach no network.
+engine-roots:
 	@scripts/engine-root $(TARGET)/engine-roots/trixie trixie \
 		postgresql-17,mariadb-server,mariadb-backup,redis-server,valkey-server,memcached
 	@scripts/engine-root $(TARGET)/engine-roots/sid sid mysql-server-core,mysql-client-core
 	@scripts/engine-root $(TARGET)/engine-roots/sid-postgres sid postgresql-18
-	@scripts/debian-root $(TARGET)/debian-root
 
 # Engines, extensions and a Kubernetes that only the long tests run.
 prefixes:
@@ -93,11 +96,15 @@ prefixes:
 clippy:
 	cargo clippy --workspace --all-targets -- -D warnings
 
-tidy: $(VENV)/ready $(CONSOLE)/node_modules/ready
+tidy: tidy-rust tidy-scripts
+
+tidy-rust:
 	cargo fmt --all --check
 	cargo fmt --manifest-path tests/rust-sdk/Cargo.toml --check
 	cargo fmt --manifest-path examples/caches/Cargo.toml --check
 	cargo xtask tidy
+
+tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing bench/backups bench/disasters.py bench/testing.py
