@@ -101,7 +101,8 @@ def test_a_zone_that_missed_the_seeds_gets_all_items(whole, api):
 
 def test_a_zone_that_missed_the_seeds_and_a_split_gets_both_halves(whole, api):
     """It comes back with the empty partitions that the seeded ones have replaced."""
-    away = next(zone for zone in ZONES if not whole.status()["leader"].startswith(zone))
+    leader = until(lambda: whole.status()["leader"], WITHIN_S, "the catalog has a leader", quiet=(CommandFailed,))
+    away = next(zone for zone in ZONES if not leader.startswith(zone))
     pid = whole.node_pid(f"{away}-1")
     begin_import(api, "split")
     until(lambda: 'being seeded table="split"' in logs(whole), WITHIN_S, "the seeding begins", pause=0.005)
@@ -115,7 +116,7 @@ def test_a_zone_that_missed_the_seeds_and_a_split_gets_both_halves(whole, api):
         # There are six seeds, and the teams fill one of the index's beyond its bound.
         return len(table["partitions"]) > 6
 
-    until(has_split, WITHIN_S, "a seeded partition has split")
+    until(has_split, WITHIN_S, "a seeded partition has split", quiet=(CommandFailed,))
     whole.zone("start", away)
     wait_for_replicas(whole)
     check(whole, api, "split", ITEMS)
