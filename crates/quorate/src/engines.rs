@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use quorate_elasticache::agent as elasticache;
 use quorate_engines::guard::GuardProgram;
-use quorate_engines::mysql::{Flavour, MysqlInstall, find_mysql};
 use quorate_engines::{
     AddedEngine, EngineAccount, EngineError, EngineRoot, EngineStore, MemcachedInstall,
-    PostgresInstall, RedisFlavour, RedisInstall, find_memcached, find_postgres, find_redis,
+    RedisFlavour, RedisInstall, find_memcached, find_redis,
 };
 use quorate_installation::config::Config;
+use quorate_mysql::{Flavour, MysqlInstall, find_mysql};
+use quorate_postgres::{PostgresInstall, find_postgres};
 use quorate_rds::agent as rds;
 use quorate_rds::catalogue::{Program, version_key};
 

@@ -13,7 +13,7 @@ const NAMES: [&str; 5] = [
 
 /// The engines' own implementations.
 const IMPLEMENTATIONS: [&str; 4] = [
-    "crates/data/engines/",
+    "crates/data/mysql/",
     "crates/services/aurora/src/agent/engine/mysql.rs",
     "crates/services/rds/src/agent/mysql/",
     "crates/services/rds/src/agent/postgres/",
@@ -65,7 +65,7 @@ mod tests {
         let tree = Tree::of(&[
             ("crates/services/rds/src/agent/steps.rs", asks),
             (CHOOSERS[3], asks),
-            ("crates/data/engines/src/a.rs", asks),
+            ("crates/data/mysql/src/a.rs", asks),
         ]);
         let mut report = Report::default();
         check(&tree, &mut report);

@@ -117,7 +117,7 @@ impl EngineAccount {
     }
 
     /// Whether each resource has a user id of its own.
-    pub(crate) fn is_per_resource(&self) -> bool {
+    pub fn is_per_resource(&self) -> bool {
         self.confinement()
             .is_some_and(|confinement| confinement.means.accounts)
     }
@@ -144,7 +144,7 @@ impl EngineAccount {
     }
 
     /// Gives the member's folder in which a path lies to its account, if another one has it: as after an upgrade.
-    pub(crate) fn adopt(&self, path: &Path) -> io::Result<()> {
+    pub fn adopt(&self, path: &Path) -> io::Result<()> {
         match self.home_of(path).zip(self.of(path).ids()) {
             Some((home, owner)) => owners::adopt(home, owner),
             None => Ok(()),
@@ -181,7 +181,7 @@ impl EngineAccount {
     }
 
     /// Gives one file or folder to the account; a symbolic link itself, not what it points to.
-    pub(crate) fn chown(&self, path: &Path) -> io::Result<()> {
+    pub fn chown(&self, path: &Path) -> io::Result<()> {
         if self.switches {
             std::os::unix::fs::lchown(path, Some(self.of(path).uid), Some(self.gid))?;
         }
@@ -237,7 +237,7 @@ impl EngineAccount {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub(crate) fn write_private(&self, path: &Path, text: &str) -> Result<(), EngineError> {
+    pub fn write_private(&self, path: &Path, text: &str) -> Result<(), EngineError> {
         durable::write_whole(path, text.as_bytes(), 0o600, self)
             .map_err(EngineError::io(format!("write {}", path.display())))
     }

@@ -10,35 +10,41 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksums {
     /// The transactions that the moment has, in the engine's words.
-    pub(crate) seen: String,
-    pub(crate) parts: Vec<Part>,
+    pub seen: String,
+    /// The parts that were read.
+    pub parts: Vec<Part>,
     /// Tables that could not be read, as they were locked or took too long.
-    pub(crate) unread: BTreeSet<String>,
+    pub unread: BTreeSet<String>,
     /// Whether the run began with the first table.
-    pub(crate) is_from_start: bool,
+    pub is_from_start: bool,
     /// Where the next run goes on; none once the last table was read.
     pub next: Option<Rotation>,
 }
 
 /// Some rows of a table, or its storage engine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Part {
-    pub(crate) database: String,
-    pub(crate) table: String,
+pub struct Part {
+    /// The database's name.
+    pub database: String,
+    /// The table's name.
+    pub table: String,
     /// A query for one text.
-    pub(crate) query: String,
-    pub(crate) answer: String,
+    pub query: String,
+    /// The query's result.
+    pub answer: String,
     /// False if a change close to the moment may give a faithful copy another answer.
-    pub(crate) is_certain: bool,
+    pub is_certain: bool,
 }
 
 /// A place in the order of all tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rotation {
-    pub(crate) database: String,
-    pub(crate) table: String,
+    /// The database's name.
+    pub database: String,
+    /// The table's name.
+    pub table: String,
     /// The first page or key of the table that is not read yet.
-    pub(crate) from: Option<String>,
+    pub from: Option<String>,
 }
 
 /// How a copy compares with its source.
@@ -62,7 +68,7 @@ impl Part {
 
 impl Checksums {
     /// Compares a copy's answers, one for each part: none where it refused the query.
-    pub(crate) fn compare(&self, answers: &[Option<String>]) -> Comparison {
+    pub fn compare(&self, answers: &[Option<String>]) -> Comparison {
         assert_eq!(answers.len(), self.parts.len(), "each part is answered");
         let (mut different, mut left_out) = (BTreeSet::new(), self.unread.clone());
         for (part, answer) in self.parts.iter().zip(answers) {
@@ -83,7 +89,7 @@ impl Checksums {
     }
 
     /// Marks the parts whose answers a faithful copy need not repeat.
-    pub(crate) fn doubt(&mut self, is_doubtful: impl Fn(&Part) -> bool) {
+    pub fn doubt(&mut self, is_doubtful: impl Fn(&Part) -> bool) {
         for part in &mut self.parts {
             part.is_certain &= !is_doubtful(part);
         }

@@ -9,12 +9,7 @@ use crate::account::EngineAccount;
 
 /// Writes `path` by a temporary neighbour, fsync, rename and fsync of the folder; the file belongs
 /// to `owner` and has the given mode.
-pub(crate) fn write_whole(
-    path: &Path,
-    bytes: &[u8],
-    mode: u32,
-    owner: &EngineAccount,
-) -> io::Result<()> {
+pub fn write_whole(path: &Path, bytes: &[u8], mode: u32, owner: &EngineAccount) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".tmp");
     let temporary = path.with_file_name(name);
@@ -47,7 +42,7 @@ pub(crate) fn write_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Removes a file if it is there, durably.
-pub(crate) fn remove(path: &Path) -> io::Result<()> {
+pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Ok(()) => sync_parent(path),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -56,7 +51,7 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
 }
 
 /// Removes a folder with all that is in it, if it is there, durably.
-pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
+pub fn remove_tree(path: &Path) -> io::Result<()> {
     match fs::remove_dir_all(path) {
         Ok(()) => sync_parent(path),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -65,12 +60,12 @@ pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
 }
 
 /// Makes all that was written below a folder durable, with whatever else its file system holds.
-pub(crate) fn sync_below(folder: &Path) -> io::Result<()> {
+pub fn sync_below(folder: &Path) -> io::Result<()> {
     Ok(nix::unistd::syncfs(File::open(folder)?)?)
 }
 
 /// Makes a rename or removal in `path`'s folder durable.
-pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
+pub fn sync_parent(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|p| !p.as_os_str().is_empty());
     File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
 }

@@ -1,5 +1,6 @@
 //! What can go wrong with an engine, in words that say what to do next.
 
+use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -168,20 +169,24 @@ pub enum EngineError {
         waited_ms: u64,
     },
     /// The engine refused a statement, or the connection to it broke.
-    #[error("{doing}: {}", sql_words(source))]
+    #[error("{doing}: {message}")]
     Sql {
         /// What was being done.
         doing: String,
+        /// The server's message, or else the driver's.
+        message: String,
         /// The driver's error.
-        source: tokio_postgres::Error,
+        source: Box<dyn Error + Send + Sync>,
     },
     /// A MariaDB server refused a statement, or the connection to it broke.
     #[error("{doing}: {source}")]
     Mysql {
         /// What was being done.
         doing: String,
+        /// The server's error number, if the server refused.
+        code: Option<u16>,
         /// The driver's error.
-        source: mysql_async::Error,
+        source: Box<dyn Error + Send + Sync>,
     },
     /// A Redis server or Sentinel refused a command, or the connection to it broke.
     #[error("{doing}: {source}")]
@@ -226,21 +231,10 @@ impl EngineError {
         move |source| EngineError::Io { doing, source }
     }
 
-    /// Adds what was being done to an error of MariaDB's driver.
-    pub(crate) fn mysql(
-        doing: impl Into<String>,
-    ) -> impl FnOnce(mysql_async::Error) -> EngineError {
-        let doing = doing.into();
-        move |source| EngineError::Mysql { doing, source }
-    }
-
     /// MariaDB's number for what is wrong, where the server itself refused.
-    pub(crate) fn mysql_code(&self) -> Option<u16> {
+    pub fn mysql_code(&self) -> Option<u16> {
         match self {
-            EngineError::Mysql {
-                source: mysql_async::Error::Server(refused),
-                ..
-            } => Some(refused.code),
+            EngineError::Mysql { code, .. } => *code,
             _ => None,
         }
     }
@@ -249,14 +243,6 @@ impl EngineError {
     pub(crate) fn redis(doing: impl Into<String>) -> impl FnOnce(redis::RedisError) -> EngineError {
         let doing = doing.into();
         move |source| EngineError::Redis { doing, source }
-    }
-
-    /// Adds what was being done to an error of the SQL driver.
-    pub(crate) fn sql(
-        doing: impl Into<String>,
-    ) -> impl FnOnce(tokio_postgres::Error) -> EngineError {
-        let doing = doing.into();
-        move |source| EngineError::Sql { doing, source }
     }
 }
 
@@ -268,14 +254,6 @@ fn last_reason(log: &str) -> Option<String> {
         Some(line[at..].split_whitespace().collect::<Vec<_>>().join(" "))
     };
     log.lines().rev().find_map(reason)
-}
-
-/// The driver's `Display` says only "db error": prefer the server's own message.
-fn sql_words(error: &tokio_postgres::Error) -> String {
-    error.as_db_error().map_or_else(
-        || error.to_string(),
-        |db| format!("{}: {} ({})", db.severity(), db.message(), db.code().code()),
-    )
 }
 
 #[cfg(test)]

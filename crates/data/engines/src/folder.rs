@@ -44,7 +44,7 @@ pub struct TlsPem {
 
 impl TlsFiles {
     /// The folders that an engine in a root has to see to read the files.
-    pub(crate) fn folders(&self) -> Vec<&Path> {
+    pub fn folders(&self) -> Vec<&Path> {
         let files = [&self.cert, &self.key, &self.ca].into_iter();
         let mut folders: Vec<&Path> = files.filter_map(|file| file.parent()).collect();
         folders.dedup();
@@ -52,7 +52,7 @@ impl TlsFiles {
     }
 
     /// Writes the files, for `account` alone.
-    pub(crate) fn write(&self, account: &EngineAccount, pem: &TlsPem) -> Result<(), EngineError> {
+    pub fn write(&self, account: &EngineAccount, pem: &TlsPem) -> Result<(), EngineError> {
         for (path, text) in [
             (&self.ca, &pem.ca),
             (&self.cert, &pem.cert),
@@ -66,7 +66,7 @@ impl TlsFiles {
 
 /// Where one engine keeps its files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct EngineFolder {
+pub struct EngineFolder {
     root: PathBuf,
     socket: PathBuf,
 }
@@ -78,7 +78,7 @@ impl EngineFolder {
     /// # Errors
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the
     /// socket's path would be too long.
-    pub(crate) fn new(
+    pub fn new(
         root: &Path,
         account: &EngineAccount,
         socket_name: &str,
@@ -97,26 +97,28 @@ impl EngineFolder {
         Ok(EngineFolder { root, socket })
     }
 
-    pub(crate) fn root(&self) -> &Path {
+    /// The engine's folder.
+    pub fn root(&self) -> &Path {
         &self.root
     }
 
     /// The folder of the engine's Unix socket.
-    pub(crate) fn socket(&self) -> &Path {
+    pub fn socket(&self) -> &Path {
         &self.socket
     }
 
     /// What an engine in a root has to see of the host.
-    pub(crate) fn shown(&self) -> [&Path; 2] {
+    pub fn shown(&self) -> [&Path; 2] {
         [&self.root, &self.socket]
     }
 
     /// The file that the guard of this folder holds a lock on.
-    pub(crate) fn lock(&self) -> PathBuf {
+    pub fn lock(&self) -> PathBuf {
         self.root.join("guard.lock")
     }
 
-    pub(crate) fn tls(&self, side: &str) -> TlsFiles {
+    /// The certificate files of one side: `server` or `client`.
+    pub fn tls(&self, side: &str) -> TlsFiles {
         let folder = self.root.join("tls");
         TlsFiles {
             cert: folder.join(format!("{side}.crt")),
@@ -126,7 +128,7 @@ impl EngineFolder {
     }
 
     /// An SQL server's certificate, with the authorities of those who may follow it.
-    pub(crate) fn sql_server_tls(&self) -> TlsFiles {
+    pub fn sql_server_tls(&self) -> TlsFiles {
         TlsFiles {
             ca: self.root.join("tls/followers.crt"),
             ..self.tls("server")
@@ -143,7 +145,7 @@ impl EngineFolder {
     /// # Errors
     /// [`EngineError::Unreachable`] names the folder above that shuts the account out;
     /// [`EngineError::Io`].
-    pub(crate) fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
         account
             .adopt(&self.root)
             .map_err(EngineError::io("change the owner of the data"))?;
@@ -161,7 +163,7 @@ impl EngineFolder {
 
     /// The socket's folder may have been swept away with `/run` or `/tmp` since; made at each
     /// start.
-    pub(crate) fn prepare_socket(&self, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn prepare_socket(&self, account: &EngineAccount) -> Result<(), EngineError> {
         let base = self.socket.parent().unwrap_or(Path::new("/"));
         let failed = || EngineError::io(format!("create the socket folder {}", base.display()));
         match DirBuilder::new().mode(0o711).create(base) {
@@ -220,7 +222,7 @@ pub(crate) fn socket_base(account: &EngineAccount) -> PathBuf {
 
 /// FNV-1a, 64 bits: the same on every machine and in every version, which is all that is asked of
 /// it.
-pub(crate) fn fnv1a(bytes: &[u8]) -> u64 {
+pub fn fnv1a(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     })

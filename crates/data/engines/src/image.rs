@@ -33,7 +33,7 @@ pub fn pack(folder: &Path, file: &Path) -> Result<u64, EngineError> {
 }
 
 /// Adds what the packed file `more` holds to `file`, below the folder `below`. Blocks.
-pub(crate) fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
+pub fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
     let to = BufWriter::new(File::options().append(true).open(file)?);
     let mut archive = tar::Builder::new(GzEncoder::new(to, Compression::fast()));
     for entry in tar::Archive::new(MultiGzDecoder::new(File::open(more)?)).entries()? {

@@ -1,19 +1,16 @@
-//! Start, probe, promote, fence and stop one database process.
+//! Supervised engine processes.
 //!
-//! Owns everything between a member's folder on disk and a server (PostgreSQL, MySQL, MariaDB, Redis or Valkey with its
-//! Sentinel, Memcached) that answers: the account that engines run as, the guard that outlives a node just long enough to kill its engine,
-//! the configuration files, the copy and rewind of data folders, and the questions asked of a
-//! running server. Must not know who should lead, what the catalog says, or what an instance means
-//! to its owner.
+//! Owns what all engines share: their account, folder, logs and confinement, and the guard that kills an engine when its node ends.
+//! It also runs Redis or Valkey with its Sentinel, and Memcached. `quorate-postgres` and `quorate-mysql` implement [`SqlServer`].
+//! Must not know an SQL driver, who should lead, what the catalog says, or what an instance means to its owner.
 
 mod account;
 mod cgroup;
 mod checksums;
 mod clock;
 mod confine;
-mod discover;
 mod discover_cache;
-mod durable;
+pub mod durable;
 mod error;
 mod folder;
 pub mod fscrypt;
@@ -23,13 +20,12 @@ mod logged;
 pub mod logins;
 pub mod logs;
 mod logtail;
-mod measure;
+pub mod measure;
+mod member;
 pub mod memcached;
-mod modules;
-pub mod mysql;
+pub mod modules;
 mod pacing;
 mod pipe;
-pub mod postgres;
 mod process;
 pub mod redis;
 mod replay_wait;
@@ -37,32 +33,33 @@ mod root;
 pub mod sentinel;
 mod settings;
 mod sql;
-mod strays;
-mod trial;
+pub mod strays;
+pub mod trial;
 mod usage;
 mod version_text;
-mod zone_names;
+mod wal_position;
+pub mod zone_names;
 
 pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
 pub use cgroup::{Limits, Unlimited, enable_limits};
-pub use checksums::{Checksums, Comparison, Rotation};
+pub use checksums::{Checksums, Comparison, Part, Rotation};
 pub use clock::Deadline;
-pub use confine::{Confinement, Means};
-pub use discover::{EngineVersion, PostgresInstall, find_postgres};
+pub use confine::{Confinement, Means, owners};
 pub use discover_cache::{
     MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
 };
 pub use error::EngineError;
-pub use folder::remove_leftovers;
-pub use folder::{TlsFiles, TlsPem};
-pub use logged::{LogPart, LogPlace, Logged};
-pub use pacing::wear_down;
+pub use folder::{EngineFolder, TlsFiles, TlsPem, fnv1a, remove_leftovers};
+pub use logged::{BinlogPlace, LogPart, LogPlace, Logged, WalPlace};
+pub use logtail::{LogTail, NO_SPACE};
+pub use member::{DataState, MemberMarker, MemberPaths, MemberRole};
+pub use pacing::{wear_down, write_behind};
 pub use pipe::BackupPipe;
-pub use postgres::{MemberMarker, MemberPaths, MemberRole, StopMode, Upstream};
-pub use process::{EngineProcess, ExitKind};
+pub use process::{EngineProcess, ExitKind, Launch, blocking, millis};
 pub use replay_wait::ReplayWait;
-pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot};
+pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot, Place, View};
 pub use settings::{SettingContext, SettingInfo, SettingType, SettingsTaken};
-pub use sql::{Activity, SqlServer, TemporaryFiles, UpgradeTool};
-pub use trial::{TrialBench, TrialError};
+pub use sql::{Activity, SqlServer, StopMode, TemporaryFiles, UpgradeTool};
 pub use usage::{HostUsage, Usage};
+pub use version_text::said_by;
+pub use wal_position::{TimelineId, WalPosition};

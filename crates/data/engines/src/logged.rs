@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
-use crate::mysql::BinlogPlace;
-use crate::postgres::WalPlace;
+use crate::wal_position::{TimelineId, WalPosition};
 
 /// A part of one of a server's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +43,28 @@ impl<P> Logged<P> {
     }
 }
 
+/// A place in the log of one history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WalPlace {
+    /// The timeline in whose files it lies.
+    pub timeline: TimelineId,
+    /// The position.
+    pub position: WalPosition,
+}
+
+/// A place in the binary log of one copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BinlogPlace {
+    /// The copy's name.
+    pub copy: String,
+    /// The log's file.
+    pub file: String,
+    /// The position in it.
+    pub position: u64,
+    /// The number of a transaction at or before the place.
+    pub transaction: u64,
+}
+
 /// Where an archived log ends, in its engine's own words.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogPlace {
@@ -66,7 +87,8 @@ impl LogPlace {
         }
     }
 
-    pub(crate) fn of_another_engine() -> EngineError {
+    /// The error for a place in another engine's log.
+    pub fn of_another_engine() -> EngineError {
         EngineError::Unexpected {
             doing: String::from("look for the log"),
             answer: String::from("the archived log belongs to another engine"),

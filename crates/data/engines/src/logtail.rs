@@ -17,17 +17,14 @@ const TAIL_BYTES: u64 = 4096;
 
 /// A log, and where in it the present run begins.
 #[derive(Debug, Clone)]
-pub(crate) struct LogTail {
+pub struct LogTail {
     path: PathBuf,
     from: u64,
 }
 
 impl LogTail {
     /// Opens the log for appending, for an engine that runs as `account`. One that has grown too large loses its beginning.
-    pub(crate) fn open(
-        path: &Path,
-        account: &EngineAccount,
-    ) -> Result<(File, LogTail), EngineError> {
+    pub fn open(path: &Path, account: &EngineAccount) -> Result<(File, LogTail), EngineError> {
         let failed = || EngineError::io(format!("open {}", path.display()));
         let file = Self::create(path, account).map_err(failed())?;
         bound(&file).map_err(failed())?;
@@ -52,7 +49,7 @@ impl LogTail {
     }
 
     /// What this run has written last.
-    pub(crate) fn read(&self) -> String {
+    pub fn read(&self) -> String {
         let read = || -> io::Result<Vec<u8>> {
             let mut file = File::open(&self.path)?;
             let end = file.metadata()?.size();
@@ -90,4 +87,4 @@ impl LogTail {
 }
 
 /// What the C library says for ENOSPC in the C locale, which engines run in.
-pub(crate) const NO_SPACE: &str = "No space left on device";
+pub const NO_SPACE: &str = "No space left on device";

@@ -6,14 +6,14 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// What `st_blocks` counts in, whatever the file system's own blocks are.
-pub(crate) const BLOCK_BYTES: u64 = 512;
+pub const BLOCK_BYTES: u64 = 512;
 
 /// What the files below a folder take, without the files and folders that `skips` names. Links are not followed. Files may come
 /// and go meanwhile.
 ///
 /// # Errors
 /// When the folder, or one below it, cannot be read.
-pub(crate) fn bytes_below(folder: &Path, skips: impl Fn(&Path) -> bool) -> io::Result<u64> {
+pub fn bytes_below(folder: &Path, skips: impl Fn(&Path) -> bool) -> io::Result<u64> {
     let mut bytes = 0;
     let mut folders: Vec<PathBuf> = vec![folder.to_owned()];
     while let Some(next) = folders.pop() {

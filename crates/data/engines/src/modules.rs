@@ -13,20 +13,20 @@ use crate::account::make_open_dir;
 static COMPLAINTS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Everybody may read it; only the node's own account may write there, as servers run what is in it.
-pub(crate) fn make_folder(folder: &Path) -> io::Result<()> {
+pub fn make_folder(folder: &Path) -> io::Result<()> {
     make_open_dir(folder)?;
     fs::set_permissions(folder, fs::Permissions::from_mode(0o755))
 }
 
 /// Writes a file for everybody to read, and syncs it.
-pub(crate) fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
+pub fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     fs::write(path, content)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o644))?;
     fs::File::open(path)?.sync_all()
 }
 
 /// Whether nobody has been told yet that this could not be made.
-pub(crate) fn is_news(missing: &Path) -> bool {
+pub fn is_news(missing: &Path) -> bool {
     let mut told = COMPLAINTS.lock().unwrap_or_else(PoisonError::into_inner);
     told.insert(missing.to_owned())
 }

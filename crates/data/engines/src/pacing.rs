@@ -23,7 +23,7 @@ const FREED_BYTES: u64 = 64 << 20;
 type Synced = HashMap<PathBuf, u64>;
 
 /// Runs `filling`, and syncs the files below `folder` as they grow. The programs that copy a server sync only at their end.
-pub(crate) async fn write_behind<T>(
+pub async fn write_behind<T>(
     folder: &Path,
     filling: impl Future<Output = Result<T, EngineError>>,
 ) -> Result<T, EngineError> {

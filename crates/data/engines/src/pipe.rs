@@ -49,7 +49,7 @@ impl BackupPipe {
     }
 
     /// The words before a command that send its output here.
-    pub(crate) fn redirection(&self) -> Vec<OsString> {
+    pub fn redirection(&self) -> Vec<OsString> {
         // The shell sends the output to its first word.
         let shell = ["/bin/sh", "-c", "exec \"$@\" >\"$0\""].map(OsString::from);
         shell

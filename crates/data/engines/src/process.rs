@@ -59,22 +59,29 @@ impl fmt::Display for ExitKind {
 }
 
 /// What an engine is started with.
-pub(crate) struct Launch<'a> {
-    pub(crate) guard: &'a GuardProgram,
-    pub(crate) account: &'a EngineAccount,
-    pub(crate) folder: &'a EngineFolder,
-    pub(crate) command: Vec<OsString>,
+pub struct Launch<'a> {
+    /// The guard's program.
+    pub guard: &'a GuardProgram,
+    /// The account that it runs as.
+    pub account: &'a EngineAccount,
+    /// Its folder.
+    pub folder: &'a EngineFolder,
+    /// The program and its arguments.
+    pub command: Vec<OsString>,
     /// The working folder of all of the engine's processes, and of no other's.
-    pub(crate) data: PathBuf,
-    pub(crate) log: PathBuf,
-    pub(crate) limits: &'a Limits,
-    pub(crate) lease: Option<Deadline>,
+    pub data: PathBuf,
+    /// The file that takes its output.
+    pub log: PathBuf,
+    /// Its resource limits.
+    pub limits: &'a Limits,
+    /// The guard kills it at this deadline, unless the lease is renewed.
+    pub lease: Option<Deadline>,
     /// Where it is to listen.
-    pub(crate) listen: SocketAddr,
+    pub listen: SocketAddr,
     /// What it stops in order by.
-    pub(crate) stop: Signal,
+    pub stop: Signal,
     /// The file system that it sees.
-    pub(crate) view: View,
+    pub view: View,
 }
 
 /// A started engine, whichever it is.
@@ -99,7 +106,7 @@ impl EngineProcess {
     /// # Errors
     /// [`EngineError::AlreadyServed`]; [`EngineError::ExitedEarly`] when the program could not be started at all;
     /// [`EngineError::Io`].
-    pub(crate) async fn launch(launch: Launch<'_>) -> Result<EngineProcess, EngineError> {
+    pub async fn launch(launch: Launch<'_>) -> Result<EngineProcess, EngineError> {
         let Launch {
             data, listen, stop, ..
         } = launch;
@@ -233,7 +240,7 @@ impl EngineProcess {
     }
 
     /// Sends a signal to the engine's first process. Never blocks.
-    pub(crate) fn signal(&self, signal: Signal) -> bool {
+    pub fn signal(&self, signal: Signal) -> bool {
         self.pipe.signal(signal)
     }
 
@@ -246,11 +253,7 @@ impl EngineProcess {
     }
 
     /// As [`EngineProcess::stop`], by another signal.
-    pub(crate) async fn stop_by(
-        &self,
-        signal: Signal,
-        within: Duration,
-    ) -> Result<ExitKind, EngineError> {
+    pub async fn stop_by(&self, signal: Signal, within: Duration) -> Result<ExitKind, EngineError> {
         self.stop_asked.store(true, Ordering::SeqCst);
         self.pipe.signal(signal);
         let ended = tokio::time::timeout(within, self.exited());
@@ -267,13 +270,13 @@ impl EngineProcess {
     }
 
     /// What this run has written last.
-    pub(crate) fn last_words(&self) -> String {
+    pub fn last_words(&self) -> String {
         self.log.read()
     }
 
     /// The most telling error for an end before the engine served. Callers take [`EngineError::ExitedEarly`] for a
     /// verdict on its parameters or its data, so an engine that its guard has ended is only not running.
-    pub(crate) fn explain_end(&self, kind: &ExitKind) -> EngineError {
+    pub fn explain_end(&self, kind: &ExitKind) -> EngineError {
         match kind {
             ExitKind::Crashed { .. } | ExitKind::NoSpace(_) => {
                 self.log.explain(kind.to_string(), &self.data, self.listen)
@@ -285,7 +288,7 @@ impl EngineProcess {
     }
 
     /// The error for a question to an engine that is gone.
-    pub(crate) fn not_running(&self) -> EngineError {
+    pub fn not_running(&self) -> EngineError {
         EngineError::NotRunning {
             detail: self.exit().map_or_else(
                 || String::from("its guard is gone"),
@@ -312,12 +315,13 @@ fn exit_kind(exit: GuardExit, stop_asked: bool, log: &LogTail) -> ExitKind {
 }
 
 /// Does work on files beside the runtime's threads.
-pub(crate) async fn blocking<T: Send + 'static>(
+pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
 ) -> std::io::Result<T> {
     tokio::task::spawn_blocking(work).await?
 }
 
-pub(crate) fn millis(span: Duration) -> u64 {
+/// A duration in whole milliseconds.
+pub fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

@@ -8,8 +8,16 @@ use async_trait::async_trait;
 
 use crate::{
     Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation, SettingsTaken,
-    StopMode,
 };
+
+/// How a server is to stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StopMode {
+    /// Roll open transactions back, write a checkpoint, let followers have all of the log.
+    Fast,
+    /// At once; the next start recovers.
+    Immediate,
+}
 
 /// The size of a server's temporary files.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// Waits for the earlier guard to let go of the folder, kills what no guard looks after in `data`, and
 /// removes sockets and the `stale` files that would make an engine believe in an earlier one.
-pub(crate) async fn clear(
+pub async fn clear(
     folder: &EngineFolder,
     data: &Path,
     stale: &[PathBuf],
@@ -48,7 +48,7 @@ pub(crate) async fn clear(
 ///
 /// # Errors
 /// [`EngineError::AlreadyServed`] when one still does after a while.
-pub(crate) async fn wait_unlocked(folder: &EngineFolder, data: &Path) -> Result<(), EngineError> {
+pub async fn wait_unlocked(folder: &EngineFolder, data: &Path) -> Result<(), EngineError> {
     let since = Instant::now();
     while is_locked(&folder.lock())? {
         if since.elapsed() > UNLOCK_WAIT {

@@ -7,7 +7,7 @@ use std::process::Command;
 const TRIES: usize = 5;
 
 /// Runs the command to its end. One that fails and prints nothing fails with its complaint.
-pub(crate) fn said_by(command: &mut Command) -> io::Result<String> {
+pub fn said_by(command: &mut Command) -> io::Result<String> {
     let mut tries = 0;
     loop {
         let said = command.output()?;

@@ -2,7 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod support;
+#[path = "support/bed.rs"]
+mod bed;
 
 use std::net::SocketAddr;
 use std::process::{Command, Output};
@@ -17,9 +18,14 @@ use quorate_engines::sentinel::{
     DOWN_AFTER_MS, RunningSentinel, SentinelConfig, SentinelServer, Watching, sentinel_id,
 };
 use quorate_engines::{EngineAccount, EngineError, ExitKind, Limits, find_memcached, find_redis};
-use support::{Bed, READY, free_port, harness};
+
+use crate::bed::{Bed, READY, free_port};
 
 const INNER: &str = "inner-secret";
+
+fn harness() -> &'static str {
+    env!("CARGO_BIN_EXE_quorate-engines-harness")
+}
 
 fn host() -> RedisHost {
     RedisHost {

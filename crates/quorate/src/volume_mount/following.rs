@@ -4,12 +4,11 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use tokio::task::spawn_blocking;
-
 use quorate_aurora::mount::{MountNews, MountStep};
-use quorate_engines::postgres::shared_files;
+use quorate_postgres::shared_files;
 use quorate_volume::{Layout, View, Volume};
 use quorate_volume_fs::{FileKind, FileSystem, Follower, Sharing};
+use tokio::task::spawn_blocking;
 
 use super::process::tell;
 use super::storage::{Storage, VIEW_WITHIN};

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use sha2::{Digest, Sha256};
-
 use quorate_engines::SettingsTaken;
-use quorate_engines::postgres::raise_to;
+use quorate_postgres::raise_to;
+use sha2::{Digest, Sha256};
 
 use crate::catalogue::Program;
 use crate::effective::{EffectiveError, effective_parameters, force_ssl};

@@ -10,7 +10,7 @@
 mod confinement;
 mod file_rules;
 mod means;
-pub(crate) mod owners;
+pub mod owners;
 mod sandbox;
 mod system_calls;
 

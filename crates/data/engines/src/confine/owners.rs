@@ -11,7 +11,7 @@ use crate::folder::fnv1a;
 /// Above the ranges that useradd and systemd hand to users and containers, and below 2³¹.
 pub(crate) const IDS: Range<u32> = 0x7000_0000..0x7F00_0000;
 /// Matches every [`name`].
-pub(crate) const NAME_PATTERN: &str = "^quorate-7[0-9a-f]{7}$";
+pub const NAME_PATTERN: &str = "^quorate-7[0-9a-f]{7}$";
 
 pub(crate) fn id_of(home: &Path) -> u32 {
     let name = home.file_name().unwrap_or_default();

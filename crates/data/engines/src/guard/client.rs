@@ -79,7 +79,7 @@ impl GuardProgram {
 
 /// A signal that a guard hands on to its engine's first process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Signal {
+pub enum Signal {
     /// SIGHUP: read the configuration again.
     Hangup,
     /// SIGINT: stop, rolling transactions back.
@@ -132,23 +132,30 @@ impl Signal {
 
 /// A command to be run below a guard.
 #[derive(Debug)]
-pub(crate) struct GuardedCommand<'a> {
-    pub(crate) guard: &'a GuardProgram,
-    pub(crate) account: &'a EngineAccount,
-    pub(crate) command: Vec<OsString>,
-    pub(crate) workdir: PathBuf,
-    pub(crate) lock: Option<PathBuf>,
-    pub(crate) cgroup: Option<PathBuf>,
-    pub(crate) lease: Option<Deadline>,
+pub struct GuardedCommand<'a> {
+    /// The guard's program.
+    pub guard: &'a GuardProgram,
+    /// The account that it runs as.
+    pub account: &'a EngineAccount,
+    /// The program and its arguments.
+    pub command: Vec<OsString>,
+    /// Its working folder.
+    pub workdir: PathBuf,
+    /// The file that the guard locks while it runs.
+    pub lock: Option<PathBuf>,
+    /// The control group that it joins.
+    pub cgroup: Option<PathBuf>,
+    /// The guard kills it at this deadline, unless the lease is renewed.
+    pub lease: Option<Deadline>,
     /// Where the output of the command goes.
-    pub(crate) output: File,
+    pub output: File,
     /// The file system that it sees.
-    pub(crate) view: View,
+    pub view: View,
 }
 
 impl GuardedCommand<'_> {
     /// Starts the guard and its command. Must be called within a tokio runtime.
-    pub(crate) async fn spawn(self) -> io::Result<Guarded> {
+    pub async fn spawn(self) -> io::Result<Guarded> {
         self.account.adopt(&self.workdir)?;
         let sockets = socket_base(self.account);
         let sandbox = self
@@ -199,7 +206,7 @@ impl GuardedCommand<'_> {
 
 /// A running guard. Dropping it closes the pipe, which kills what the guard guards.
 #[derive(Debug)]
-pub(crate) struct Guarded {
+pub struct Guarded {
     child: Child,
     /// The way to tell the guard something.
     pub(crate) pipe: GuardPipe,
@@ -214,7 +221,7 @@ impl Guarded {
     }
 
     /// Waits until nothing of the guard's tree is left. Dropping the future kills the tree.
-    pub(crate) async fn wait(self) -> GuardExit {
+    pub async fn wait(self) -> GuardExit {
         let (mut wait, pipe) = self.split();
         let exit = wait.wait().await;
         drop(pipe);
@@ -267,7 +274,7 @@ impl GuardPipe {
 
 /// Why a guard ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum GuardExit {
+pub enum GuardExit {
     /// The command ended by itself with this status.
     Ended(u8),
     /// The command was ended by this signal, not sent through the guard.

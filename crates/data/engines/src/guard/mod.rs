@@ -19,8 +19,8 @@ mod run;
 mod spawn;
 pub(crate) mod tree;
 
-pub use client::GuardProgram;
-pub(crate) use client::{GuardExit, GuardPipe, GuardedCommand, Signal};
+pub(crate) use client::GuardPipe;
+pub use client::{GuardExit, GuardProgram, Guarded, GuardedCommand, Signal};
 pub use run::main;
 
 /// Exit status: the lease deadline passed.

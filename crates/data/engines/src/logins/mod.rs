@@ -45,6 +45,7 @@ pub struct DeskAddress {
     pub member: String,
 }
 
-/// What stands before the user and between the user and the member in the name that an engine asks about.
-pub(crate) const BEFORE_USER: &str = "uid=";
-pub(crate) const BEFORE_MEMBER: &str = ",ou=";
+/// The prefix of the user in the name that an engine asks about.
+pub const BEFORE_USER: &str = "uid=";
+/// The separator between the user and the member in that name.
+pub const BEFORE_MEMBER: &str = ",ou=";

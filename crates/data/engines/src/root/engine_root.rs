@@ -58,7 +58,7 @@ impl EngineRoot {
     }
 
     /// The names in a folder inside, in their order; none when there is no such folder.
-    pub(crate) fn names(&self, inside: &Path) -> Vec<OsString> {
+    pub fn names(&self, inside: &Path) -> Vec<OsString> {
         let look = || {
             let Some(folder) = self.find(inside, OFlags::RDONLY | OFlags::DIRECTORY)? else {
                 return Ok(Vec::new());
@@ -149,7 +149,7 @@ impl EngineRoot {
     ///
     /// # Errors
     /// [`EngineError::Root`] says what is missing: another processor, a library, a right; [`EngineError::Io`].
-    pub(crate) fn check_program(&self, program: &Path) -> Result<(), EngineError> {
+    pub fn check_program(&self, program: &Path) -> Result<(), EngineError> {
         self.check_processor(program)?;
         match said_by(&mut self.command(program, &["--version"], Vec::new())) {
             Ok(_) => Ok(()),
@@ -187,7 +187,7 @@ impl EngineRoot {
     ///
     /// # Errors
     /// [`EngineError::Root`].
-    pub(crate) fn check_locales(&self) -> Result<(), EngineError> {
+    pub fn check_locales(&self) -> Result<(), EngineError> {
         let libraries = self.names(Path::new("/lib"));
         let is_musl = |name: &OsString| name.as_encoded_bytes().starts_with(b"ld-musl-");
         if !libraries.iter().any(is_musl) {
@@ -198,7 +198,7 @@ impl EngineRoot {
     }
 
     /// The error of a root that cannot be used.
-    pub(crate) fn refuse(&self, why: String) -> EngineError {
+    pub fn refuse(&self, why: String) -> EngineError {
         EngineError::Root {
             root: self.folder.clone(),
             why,

@@ -34,7 +34,7 @@ pub(super) const HOST: &str = "/";
 
 /// What a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct View {
+pub struct View {
     /// The root's folder; `/` for the host's own file system.
     pub(crate) root: PathBuf,
     /// Folders of the host that are at the same paths there; those that do not exist are left out.
@@ -42,14 +42,14 @@ pub(crate) struct View {
     /// The host's programs that it runs.
     pub(crate) programs: Vec<PathBuf>,
     /// Whether it must be able to signal a server that another guard runs.
-    pub(crate) signals_server: bool,
+    pub signals_server: bool,
     /// Another root that is seen, too.
     pub(crate) beside: Option<Beside>,
 }
 
 impl View {
     /// The view of a program that works together with another one. The other's root is seen at `at`, unless it is the same.
-    pub(crate) fn with(mut self, other: View, at: &Path) -> View {
+    pub fn with(mut self, other: View, at: &Path) -> View {
         self.programs.extend(other.programs);
         self.beside = (self.root != other.root).then(|| Beside {
             root: other.root,

@@ -27,6 +27,7 @@ mod store;
 mod time_zones;
 
 pub use engine_root::EngineRoot;
-pub(crate) use enter::{Beside, View, enter};
-pub(crate) use place::Place;
+pub use enter::View;
+pub(crate) use enter::{Beside, enter};
+pub use place::Place;
 pub use store::{AddedEngine, EngineStore, GrowingRoot};

@@ -20,21 +20,21 @@ fn names_in(folder: &Path) -> Vec<OsString> {
 
 /// The host itself, or a root. Paths of programs are those inside.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Place(Option<EngineRoot>);
+pub struct Place(Option<EngineRoot>);
 
 impl Place {
     /// In a root.
-    pub(crate) fn within(root: &EngineRoot) -> Place {
+    pub fn within(root: &EngineRoot) -> Place {
         Place(Some(root.clone()))
     }
 
     /// The root, if it is one.
-    pub(crate) fn root(&self) -> Option<&EngineRoot> {
+    pub fn root(&self) -> Option<&EngineRoot> {
         self.0.as_ref()
     }
 
     /// Whether there is such a file.
-    pub(crate) fn is_file(&self, path: &Path) -> bool {
+    pub fn is_file(&self, path: &Path) -> bool {
         match &self.0 {
             Some(root) => root.is_file(path),
             None => path.is_file(),
@@ -42,7 +42,7 @@ impl Place {
     }
 
     /// The bytes of a file.
-    pub(crate) fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+    pub fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         match &self.0 {
             Some(root) => root.read(path),
             None => fs::read(path),
@@ -50,7 +50,7 @@ impl Place {
     }
 
     /// A file's inode and its time of change; none if it cannot be seen.
-    pub(crate) fn stamp(&self, path: &Path) -> Option<(u64, i64, i64)> {
+    pub fn stamp(&self, path: &Path) -> Option<(u64, i64, i64)> {
         let file = fs::metadata(
             self.folder()
                 .join(self.resolve(path).ok()?.strip_prefix("/").ok()?),
@@ -60,7 +60,7 @@ impl Place {
     }
 
     /// Where a path leads to, without links.
-    pub(crate) fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
+    pub fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         match &self.0 {
             Some(root) => root.resolve(path),
             None => fs::canonicalize(path),
@@ -73,7 +73,7 @@ impl Place {
     }
 
     /// The names in a folder; none where there is no such folder.
-    pub(crate) fn names(&self, path: &Path) -> Vec<OsString> {
+    pub fn names(&self, path: &Path) -> Vec<OsString> {
         match &self.0 {
             Some(root) => root.names(path),
             None => names_in(path),
@@ -81,7 +81,7 @@ impl Place {
     }
 
     /// A command that runs a program for what it prints, beside folders of the host that it is to see.
-    pub(crate) fn command(&self, program: &Path, args: &[&str], shown: &[&Path]) -> Command {
+    pub fn command(&self, program: &Path, args: &[&str], shown: &[&Path]) -> Command {
         match &self.0 {
             Some(root) => {
                 let shown = shown.iter().map(|path| path.to_path_buf());
@@ -96,7 +96,7 @@ impl Place {
     }
 
     /// The view of these programs below a guard, with these folders of the host.
-    pub(crate) fn view(&self, programs: &[&Path], shown: &[&Path]) -> View {
+    pub fn view(&self, programs: &[&Path], shown: &[&Path]) -> View {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {
             Some(root) => root.view(owned(shown)),
@@ -112,7 +112,7 @@ impl Place {
 
     /// Where the modules of servers there are kept, below the node's folder of modules: a module is tried by one server, and
     /// another one of the same version may have an older C library.
-    pub(crate) fn modules(&self, of_node: &Path) -> PathBuf {
+    pub fn modules(&self, of_node: &Path) -> PathBuf {
         match &self.0 {
             Some(root) => {
                 let digest = crate::folder::fnv1a(root.folder().as_os_str().as_encoded_bytes());

@@ -9,11 +9,11 @@ use crate::durable;
 use crate::error::EngineError;
 use crate::folder::TlsPem;
 use crate::guard::GuardProgram;
-use crate::postgres::MemberPaths;
+use crate::member::MemberPaths;
 use crate::process::millis;
 
 /// How long a server may take to start, and a follower to catch up.
-pub(super) const STEP_WAIT: Duration = Duration::from_secs(120);
+pub const STEP_WAIT: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// A place for trials.
@@ -42,7 +42,7 @@ pub struct TrialError {
 }
 
 /// Names the step that an error belongs to.
-pub(super) fn during(step: &'static str) -> impl FnOnce(EngineError) -> TrialError {
+pub fn during(step: &'static str) -> impl FnOnce(EngineError) -> TrialError {
     move |cause| TrialError {
         step,
         cause: Box::new(cause),
@@ -51,12 +51,12 @@ pub(super) fn during(step: &'static str) -> impl FnOnce(EngineError) -> TrialErr
 
 impl TrialBench {
     /// The folders of the two servers.
-    pub(super) fn members(&self) -> [PathBuf; 2] {
+    pub fn members(&self) -> [PathBuf; 2] {
         ["source", "follower"].map(|name| self.folder.join(name))
     }
 
     /// Runs a trial in the emptied folder, and removes all that it has made.
-    pub(super) async fn run<T>(
+    pub async fn run<T>(
         &self,
         trial: impl Future<Output = Result<T, TrialError>>,
     ) -> Result<T, TrialError> {
@@ -83,17 +83,17 @@ impl TrialBench {
 }
 
 /// An address of loopback on which nothing listens.
-pub(super) fn free_address() -> Result<SocketAddr, EngineError> {
+pub fn free_address() -> Result<SocketAddr, EngineError> {
     quorate_base::reserve_loopback_port().map_err(EngineError::io("find a free port"))
 }
 
 /// A password for a server that is thrown away.
-pub(super) fn secret() -> String {
+pub fn secret() -> String {
     hex::encode(rand::random::<[u8; 16]>())
 }
 
 /// Waits until a follower has what its source wrote after the copy.
-pub(super) async fn wait_followed<F>(has_it: impl Fn() -> F) -> Result<(), EngineError>
+pub async fn wait_followed<F>(has_it: impl Fn() -> F) -> Result<(), EngineError>
 where
     F: Future<Output = Result<bool, EngineError>>,
 {

@@ -1,10 +1,8 @@
 //! Tries an installation before anybody depends on it: a server starts with Quorate's modules, is copied, and the copy follows it.
 //!
-//! Everything happens in a scratch folder and on loopback. Knows nothing of regions.
+//! Everything happens in a scratch folder and on loopback. Knows nothing of regions. The trials of SQL engines are in their crates.
 
 mod bench;
 mod caches;
-mod mysql;
-mod postgres;
 
-pub use bench::{TrialBench, TrialError};
+pub use bench::{STEP_WAIT, TrialBench, TrialError, during, free_address, secret, wait_followed};

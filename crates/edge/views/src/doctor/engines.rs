@@ -1,11 +1,12 @@
 //! The engines that this host has, and whether it can mount Aurora's volumes.
 
-use quorate_engines::mysql::{Flavour, find_mysql};
 use quorate_engines::{
-    AddedEngine, EngineError, EngineStore, RedisFlavour, find_memcached, find_postgres, find_redis,
+    AddedEngine, EngineError, EngineStore, RedisFlavour, find_memcached, find_redis,
 };
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
+use quorate_mysql::{Flavour, find_mysql};
+use quorate_postgres::find_postgres;
 use quorate_volume_fs::fuse::{WhyNot, supported};
 
 use super::Finding;

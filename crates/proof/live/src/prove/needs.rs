@@ -1,8 +1,9 @@
 //! The prerequisites that a row has on this host.
 
 use quorate_drills::Row;
-use quorate_engines::{EngineError, RedisFlavour, find_memcached, find_postgres, find_redis};
+use quorate_engines::{EngineError, RedisFlavour, find_memcached, find_redis};
 use quorate_installation::config::Config;
+use quorate_postgres::find_postgres;
 use quorate_views::doctor::{self, Level};
 
 use super::service::Service;

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::anyhow;
-
 use quorate_engines::guard::GuardProgram;
-use quorate_engines::mysql::{MysqlInstall, REPLICATION_USER};
-use quorate_engines::{
-    EngineRoot, MemcachedInstall, PostgresInstall, RedisInstall, TlsPem, TrialBench, TrialError,
-};
+use quorate_engines::trial::{TrialBench, TrialError};
+use quorate_engines::{EngineRoot, MemcachedInstall, RedisInstall, TlsPem};
 use quorate_installation::layout::Layout;
+use quorate_mysql::{MysqlInstall, REPLICATION_USER, try_mysql};
+use quorate_postgres::{PostgresInstall, try_postgres};
 use quorate_rds::catalogue::{PRELOAD_LIBRARIES, Program};
 use quorate_region::{EngineIssuer, IssuedCertificate};
 
@@ -29,8 +28,7 @@ pub(super) async fn try_root(
     let mut limits = Limits::new();
     for install in PostgresInstall::open_in(root)? {
         let name = format!("postgres:{}", install.version());
-        let mut lacks = bench
-            .try_postgres(&install)
+        let mut lacks = try_postgres(&bench, &install)
             .await
             .map_err(|e| refusal(&name, &e))?;
         let libraries = PRELOAD_LIBRARIES.iter().map(|library| library.name);
@@ -51,8 +49,7 @@ pub(super) async fn try_root(
             Program::from(install.flavour).name(),
             install.version
         );
-        let lacks = bench
-            .try_mysql(&install)
+        let lacks = try_mysql(&bench, &install)
             .await
             .map_err(|e| refusal(&name, &e))?;
         limits.insert(name, lacks);

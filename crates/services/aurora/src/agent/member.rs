@@ -3,18 +3,16 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use tokio::sync::Notify;
-use tokio::time::Instant;
-
 use quorate_base::{Epoch, UnixMillis};
-use quorate_engines::EngineError;
-use quorate_engines::postgres::MemberPaths;
+use quorate_engines::{EngineError, MemberPaths};
 use quorate_folders::FolderSeal;
 use quorate_rds::agent::{Analyzing, Certificates, Quota, Upgrading};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
 use quorate_rds::regions::Relay;
 use quorate_rds::withheld::Withheld;
+use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use crate::agent::engine::{Engine, Part, Server, Stop};
 use crate::agent::host::AuroraHost;

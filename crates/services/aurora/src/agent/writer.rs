@@ -2,16 +2,15 @@
 
 use std::path::Path;
 
-use tokio::time::Instant;
-
 use quorate_control::Progress;
 use quorate_engines::EngineError;
-use quorate_engines::mysql::UNREPEATABLE;
+use quorate_mysql::UNREPEATABLE;
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
 use quorate_rds::model::EventCategory;
 use quorate_rds::model::ParametersApplied;
+use tokio::time::Instant;
 
 use crate::agent::engine::{Part, Server};
 use crate::agent::look::Look;

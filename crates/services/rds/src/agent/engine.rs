@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-
 use quorate_control::Progress;
+use quorate_engines::trial::TrialBench;
 use quorate_engines::{
     Checksums, Comparison, EngineAccount, EngineError, MemberPaths, SettingInfo, SqlServer,
-    TrialBench, UpgradeTool,
+    UpgradeTool,
 };
 
 use crate::agent::driver::StepError;

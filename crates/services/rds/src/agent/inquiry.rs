@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Contested, Stored, Txn};
-use quorate_engines::mysql::REPLICATION_USER;
-use quorate_engines::{SettingContext, SettingInfo, SettingType, TrialBench};
+use quorate_engines::trial::TrialBench;
+use quorate_engines::{SettingContext, SettingInfo, SettingType};
+use quorate_mysql::REPLICATION_USER;
 use quorate_region::EngineIssuer;
 
 use crate::agent::certificates::pem;

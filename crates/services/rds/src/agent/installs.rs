@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_control::{CatalogError, Txn};
-use quorate_engines::PostgresInstall;
-use quorate_engines::mysql::{MysqlHost, MysqlInstall, lacks_tokens};
+use quorate_mysql::{MysqlHost, MysqlInstall, lacks_tokens};
+use quorate_postgres::PostgresInstall;
 
 use crate::agent::host::AgentHost;
 use crate::catalogue::{PRELOAD_LIBRARIES, Program};

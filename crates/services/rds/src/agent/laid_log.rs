@@ -3,13 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tokio::task::spawn_blocking;
-
 use quorate_archive::{Archive, ObjectName};
 use quorate_backup::{PieceHeader, PieceReader};
 use quorate_base::UnixMillis;
-use quorate_engines::mysql::{BinlogFile, BinlogLeg};
 use quorate_engines::{EngineError, MemberPaths};
+use quorate_mysql::{BinlogFile, BinlogLeg};
+use tokio::task::spawn_blocking;
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use quorate_control::Catalog;
 use quorate_engines::logins::{DeskAddress, Judge, LoginDesk, LoginQuestion, TokenLogins};
-use quorate_engines::{EngineAccount, EngineError, PostgresInstall};
+use quorate_engines::{EngineAccount, EngineError};
+use quorate_postgres::PostgresInstall;
 use quorate_wire::access::Need;
 use quorate_wire::sigv4::token::{Expected, LoginCheck, RDS};
 

@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_control::Lease;
+use quorate_engines::{Deadline, ExitKind, MemberPaths};
+use quorate_folders::FolderSeal;
+use quorate_mysql::{Caveat, Source};
+use quorate_postgres::{SlotRecorder, SlotRetention};
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
-
-use quorate_control::Lease;
-use quorate_engines::mysql::{Caveat, Source};
-use quorate_engines::postgres::{SlotRecorder, SlotRetention};
-use quorate_engines::{Deadline, ExitKind, MemberPaths};
-use quorate_folders::FolderSeal;
 
 use crate::agent::archiver::Archiving;
 use crate::agent::certificates::Certificates;

@@ -3,12 +3,11 @@
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::time::Duration;
 
-use rand::Rng;
-
 use quorate_base::NodeId;
 use quorate_engines::logins::TokenLogins;
-use quorate_engines::postgres::PostgresConfig;
-use quorate_engines::{EngineError, MemberPaths, Upstream};
+use quorate_engines::{EngineError, MemberPaths};
+use quorate_postgres::{PostgresConfig, Upstream};
+use rand::Rng;
 
 use crate::agent::certificates::prepare_folder;
 use crate::agent::driver::StepError;

@@ -6,9 +6,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use quorate_engines::{EngineError, Limits};
+use quorate_postgres::Upstream;
 use tokio::time::Instant;
-
-use quorate_engines::{EngineError, Limits, Upstream};
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::Progress;
-use quorate_engines::{MemberRole, StopMode, Upstream};
+use quorate_engines::{MemberRole, StopMode};
+use quorate_postgres::Upstream;
 
 use crate::agent::driver::StepError;
 use crate::agent::hand_over::{receive_rest, send_rest};

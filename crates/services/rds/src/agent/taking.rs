@@ -3,12 +3,11 @@
 use std::io;
 
 use async_trait::async_trait;
-use tokio::task::spawn_blocking;
-
 use quorate_archive::Archive;
 use quorate_base::UnixMillis;
-use quorate_engines::mysql::Wait;
 use quorate_engines::{MemberPaths, image};
+use quorate_mysql::Wait;
+use tokio::task::spawn_blocking;
 
 use crate::agent::snapshot::SnapshotError;
 use crate::model::{LogOffset, LogPlace, Snapshot, SnapshotObject};

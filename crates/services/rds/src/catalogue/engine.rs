@@ -4,7 +4,7 @@
 //! `8.0.mariadb.10.11.19`, `8.0.mysql_aurora.3.mysql.8.4.2`, `8.0.mysql_aurora.3.mariadb.10.11.19`. Which program a record's
 //! version means can be told from the version alone.
 
-use quorate_engines::mysql::Flavour;
+use quorate_mysql::Flavour;
 
 use crate::catalogue::versions::version_key;
 

@@ -1,6 +1,6 @@
 //! Notices to the owner of a new database about the program that runs it, where that is not the one that the request suggests.
 
-use quorate_engines::postgres::MODULE_MAJORS;
+use quorate_postgres::MODULE_MAJORS;
 
 use crate::catalogue::engine::{Program, is_stand_in, major_of, matches_version, program_version};
 

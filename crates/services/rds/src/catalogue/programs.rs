@@ -1,10 +1,9 @@
 //! The facts in which the programs differ. Code outside the engines' own folders asks for a fact, not for a program.
 
+use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 
-use std::ops::RangeInclusive;
-
-use quorate_engines::postgres::MODULE_MAJORS;
+use quorate_postgres::MODULE_MAJORS;
 
 use super::added_parameters::{ADDED, Added, OF_MYSQL};
 use super::rules::{self, Rules, is_among};

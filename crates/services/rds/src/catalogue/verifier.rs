@@ -6,11 +6,10 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use hmac::{Hmac, Mac};
+use quorate_mysql::{password_hash, sha2_hash};
 use rand::RngCore;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-
-use quorate_engines::mysql::{password_hash, sha2_hash};
 
 /// PostgreSQL's own default since 8.3 of the SCRAM exchange (`scram_iterations`).
 const ITERATIONS: u32 = 4096;

@@ -193,10 +193,9 @@ pub struct RestoreLog {
 
 #[cfg(test)]
 mod tests {
-    use quorate_engines::postgres::WalPlace;
+    use quorate_engines::{TimelineId, WalPlace, WalPosition};
 
     use super::*;
-    use quorate_engines::postgres::{TimelineId, WalPosition};
 
     fn archiver(epoch: u64, run: &str) -> Archiver {
         Archiver {

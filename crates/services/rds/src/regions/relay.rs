@@ -10,6 +10,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::Epoch;
+use quorate_control::View;
+use quorate_neighbours::Neighbour;
+use quorate_postgres::REPLICATION_ROLE;
+use quorate_region::{EngineIssuer, IssuedCertificate};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -21,12 +26,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-
-use quorate_base::Epoch;
-use quorate_control::View;
-use quorate_engines::postgres::REPLICATION_ROLE;
-use quorate_neighbours::Neighbour;
-use quorate_region::{EngineIssuer, IssuedCertificate};
 
 use super::Trust;
 use super::messages::Upstream;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use quorate_control::{Catalog, CatalogError, NodeRecord, RegionSecret, View};
-use quorate_engines::postgres::REPLICATION_ROLE;
+use quorate_postgres::REPLICATION_ROLE;
 use quorate_region::{EngineIssuer, IssuedCertificate, ReplicationAuthority};
 
 use crate::clusters::model::Cluster;

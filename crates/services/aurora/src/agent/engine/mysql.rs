@@ -11,22 +11,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::time::Instant;
-
 use quorate_base::Boxed;
-use quorate_engines::mysql::{
+use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
+use quorate_mysql::{
     AuroraFacts, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole,
     MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
     RunningMysql, Source, admin_password, bootstrap, follow, has_logged_unrepeatable,
     install_in_place, keep_applying, keep_configuration, keep_external_source, keep_logs, keep_up,
     server_id, stand_alone,
 };
-use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_rds::agent::{StepError, listen_address};
 use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
 use quorate_region::EngineIssuer;
+use tokio::time::Instant;
 
 use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, limits};
 use crate::agent::look::Look;

@@ -7,14 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-
 use quorate_base::Boxed;
-use quorate_engines::postgres::{
+use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
+use quorate_postgres::{
     Bootstrap, PostgresConfig, PostgresHost, PostgresServer, PostgresTools, PostgresUpgrade,
-    PostgresUpgradeTool, RunningPostgres, bootstrap, keep_up, log_since_checkpoint, raise_to,
-    renew_roles,
+    PostgresUpgradeTool, RunningPostgres, Upstream, bootstrap, keep_up, log_since_checkpoint,
+    raise_to, renew_roles,
 };
-use quorate_engines::{EngineError, MemberPaths, UpgradeTool, Upstream};
 use quorate_rds::agent::{StepError, application_name, listen_address};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;

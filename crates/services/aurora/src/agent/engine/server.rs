@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::task::JoinSet;
-
 use quorate_base::Boxed;
 use quorate_engines::{
-    EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool, Upstream,
+    EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool,
 };
+use quorate_postgres::Upstream;
 use quorate_rds::agent::{StepError, TakenVersion};
 use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
+use tokio::task::JoinSet;
 
 use super::mysql::Mysql;
 use super::postgres::Postgres;

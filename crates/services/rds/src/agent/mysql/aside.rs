@@ -1,7 +1,7 @@
 //! Servers of MySQL or MariaDB that no client reaches, for restores and upgrades.
 
 use quorate_engines::MemberPaths;
-use quorate_engines::mysql::{
+use quorate_mysql::{
     MysqlConfig, MysqlPaths, MysqlRole, MysqlServer, MysqlUpgrade, Pair, PasswordHash, server_id,
 };
 

@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-
 use quorate_control::Progress;
-use quorate_engines::mysql::{
-    MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data,
-};
+use quorate_engines::trial::TrialBench;
 use quorate_engines::{
-    Checksums, Comparison, EngineAccount, EngineError, MemberPaths, SettingInfo, TrialBench,
-    UpgradeTool,
+    Checksums, Comparison, EngineAccount, EngineError, MemberPaths, SettingInfo, UpgradeTool,
+};
+use quorate_mysql::{
+    MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
 };
 
 use crate::agent::driver::StepError;
@@ -46,8 +45,7 @@ impl InstanceEngine for Mysql {
         version: &str,
     ) -> Result<Vec<SettingInfo>, String> {
         let found = host.mysql(version).map_err(|error| error.to_string())?;
-        bench
-            .describe_mysql(&found.install)
+        describe_mysql(bench, &found.install)
             .await
             .map_err(|error| error.to_string())
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_control::Progress;
-use quorate_engines::mysql::{
+use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
+use quorate_mysql::{
     FollowState, RunningMysql, Source, Trouble, UNREPEATABLE, apply_received, apply_rest,
     differs_from_source, follow, follow_state, keep_applying, keep_configuration, keep_logs,
     keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
 };
-use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use quorate_engines::mysql::{MysqlHost, MysqlInstall, RunningMysql};
+use quorate_mysql::{MysqlHost, MysqlInstall, RunningMysql};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_control::Progress;
 use quorate_engines::EngineError;
-use quorate_engines::mysql::{
+use quorate_mysql::{
     Bootstrap, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer, Pair, PasswordHash,
     REPLICATION_USER, RunningMysql, admin_password, bootstrap, install_in_place,
     keep_configuration, keep_external_source, keep_logs, keep_own_accounts, logged_caveats,

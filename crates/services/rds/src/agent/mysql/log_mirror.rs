@@ -7,18 +7,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use tokio::task::JoinHandle;
-use tokio_util::sync::{CancellationToken, DropGuard};
-
 use quorate_base::{Epoch, NodeId};
 use quorate_control::NodeRecord;
-use quorate_engines::mysql::{
+use quorate_mysql::{
     LogMirror, LogRange, LogSize, MysqlPaths, RunningMysql, WholeMirror, is_log_read_by_users,
     number_log_apart,
 };
 use quorate_region::transport::{Requester, Router};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinHandle;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;

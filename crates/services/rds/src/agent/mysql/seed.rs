@@ -2,8 +2,8 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, Txn, retry};
-use quorate_engines::mysql::{MysqlPaths, apply_received, number_log_apart};
 use quorate_engines::{MemberMarker, MemberRole, StopMode};
+use quorate_mysql::{MysqlPaths, apply_received, number_log_apart};
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

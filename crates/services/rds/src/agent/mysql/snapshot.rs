@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use tokio::task::spawn_blocking;
-
 use quorate_base::UnixMillis;
-use quorate_engines::mysql::{CopyPlace, Pausing, RunningMysql, admin_password};
 use quorate_engines::{EngineError, wear_down};
+use quorate_mysql::{CopyPlace, Pausing, RunningMysql, admin_password};
+use tokio::task::spawn_blocking;
 
 use crate::agent::look::Look;
 use crate::agent::member::Member;

@@ -1,6 +1,6 @@
 //! A MySQL's or MariaDB's look at its standby.
 
-use quorate_engines::mysql::{
+use quorate_mysql::{
     REPLICATION_USER, RunningMysql, StandbyState, admit_standby, commit_once, listen_to_standby,
     standby_state, standby_user,
 };

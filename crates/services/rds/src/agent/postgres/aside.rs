@@ -2,7 +2,7 @@
 
 use quorate_engines::MemberPaths;
 use quorate_engines::logins::TokenLogins;
-use quorate_engines::postgres::{ControlData, PostgresConfig, PostgresServer, PostgresTools};
+use quorate_postgres::{ControlData, PostgresConfig, PostgresServer, PostgresTools};
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

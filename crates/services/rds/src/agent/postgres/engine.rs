@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-
 use quorate_control::Progress;
-use quorate_engines::postgres::{
-    DataState, PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, renew_roles,
-    waits_from_start,
-};
+use quorate_engines::trial::TrialBench;
 use quorate_engines::{
-    Checksums, Comparison, EngineAccount, EngineError, MemberPaths, SettingInfo, TrialBench,
+    Checksums, Comparison, DataState, EngineAccount, EngineError, MemberPaths, SettingInfo,
     UpgradeTool,
+};
+use quorate_postgres::{
+    PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
+    renew_roles, waits_from_start,
 };
 
 use crate::agent::driver::StepError;
@@ -52,8 +52,7 @@ impl InstanceEngine for Postgres {
         version: &str,
     ) -> Result<Vec<SettingInfo>, String> {
         let found = host.postgres(version).map_err(|error| error.to_string())?;
-        bench
-            .describe_postgres(&found.install)
+        describe_postgres(bench, &found.install)
             .await
             .map_err(|error| error.to_string())
     }

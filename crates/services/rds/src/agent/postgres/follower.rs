@@ -4,13 +4,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::net::TcpStream;
-
 use quorate_control::Progress;
-use quorate_engines::postgres::{
+use quorate_engines::{MemberRole, StopMode};
+use quorate_postgres::{
     RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, pending_restart,
 };
-use quorate_engines::{MemberRole, StopMode};
+use tokio::net::TcpStream;
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

@@ -5,12 +5,11 @@
 
 use std::time::Duration;
 
+use quorate_base::UnixMillis;
+use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
+use quorate_postgres::PostgresTools;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
-
-use quorate_base::UnixMillis;
-use quorate_engines::postgres::PostgresTools;
-use quorate_engines::{EngineError, MemberMarker, MemberPaths, MemberRole, StopMode};
 
 use crate::agent::driver::StepError;
 use crate::agent::look::Look;

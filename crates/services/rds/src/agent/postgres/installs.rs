@@ -1,6 +1,6 @@
 //! The host's PostgreSQL for the data of a version.
 
-use quorate_engines::postgres::PostgresHost;
+use quorate_postgres::PostgresHost;
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;

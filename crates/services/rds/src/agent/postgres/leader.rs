@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::Progress;
-use quorate_engines::postgres::{
-    ARCHIVE_SLOT, Bootstrap, ReplicationPeer, RunningPostgres, WalPosition, bootstrap, create_slot,
-    drop_slot, end_writes_before, keep_password_users, replication_peers, server_state,
-    server_time, slots, unreplicated,
+use quorate_engines::WalPosition;
+use quorate_postgres::{
+    ARCHIVE_SLOT, Bootstrap, ReplicationPeer, RunningPostgres, bootstrap, create_slot, drop_slot,
+    end_writes_before, keep_password_users, replication_peers, server_state, server_time, slots,
+    unreplicated,
 };
 
 use crate::agent::archiver::is_archived;

@@ -4,7 +4,7 @@
 //! commits going.
 
 use quorate_base::Epoch;
-use quorate_engines::postgres::{CarriedSlots, LostSlot, RunningPostgres, SlotTakeover};
+use quorate_postgres::{CarriedSlots, LostSlot, RunningPostgres, SlotTakeover};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;

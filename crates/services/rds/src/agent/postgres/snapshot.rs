@@ -5,14 +5,13 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use async_trait::async_trait;
-use tokio::task::spawn_blocking;
-
 use quorate_backup::ReadAhead;
 use quorate_base::UnixMillis;
-use quorate_engines::postgres::{
-    PostgresTools, ReplicationPeer, RunningPostgres, WalPosition, replication_peers,
+use quorate_engines::{BackupPipe, EngineError, WalPosition, image};
+use quorate_postgres::{
+    PostgresTools, ReplicationPeer, RunningPostgres, Upstream, replication_peers,
 };
-use quorate_engines::{BackupPipe, EngineError, Upstream, image};
+use tokio::task::spawn_blocking;
 
 use crate::agent::look::Look;
 use crate::agent::member::Member;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_engines::postgres::{PostgresHost, PostgresServer, PostgresTools};
+use quorate_postgres::{PostgresHost, PostgresServer, PostgresTools};
 
 use crate::agent::driver::StepError;
 use crate::agent::leader::keep_up_if_it_can;

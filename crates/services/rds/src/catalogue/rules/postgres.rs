@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use quorate_engines::postgres::ADMIN_ROLE;
+use quorate_postgres::ADMIN_ROLE;
 
 use super::Rule::{Open, Owned, Pinned, Recorded, Words};
 use super::{Rules, Table};

@@ -1,0 +1,236 @@
+//! A fresh copy of a member's data, made beside the one that is there.
+//!
+//! ```text
+//!   ROOT/fresh/data/          as `ROOT/data`: whole, or not there
+//!   ROOT/fresh/member.json    there once the copy is to replace the present one
+//! ```
+//!
+//! Invariant: the present copy goes only when the fresh one is whole and marked. From its marker on the replacement goes on
+//! wherever it was cut short.
+
+use std::fs;
+use std::io;
+
+use super::marker::MemberMarker;
+use super::paths::{DataState, MemberPaths};
+use crate::account::EngineAccount;
+use crate::durable;
+use crate::error::EngineError;
+use crate::image::bytes_below;
+
+impl MemberPaths {
+    /// Makes an empty place for a fresh copy. A server may run on the present one.
+    ///
+    /// # Errors
+    /// [`EngineError::NoRoomBeside`] where the file system has no room for another copy of this size; [`EngineError::Io`].
+    pub fn prepare_fresh(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+        self.discard_fresh()?;
+        let failed = || EngineError::io(format!("remove {}", self.copying().display()));
+        durable::remove_tree(&self.copying()).map_err(failed())?;
+        if self.data_state() != DataState::Missing {
+            self.require_room()?;
+        }
+        let fresh = MemberPaths::new(&self.fresh(), account)?;
+        for folder in [self.fresh(), self.fresh().join("log")] {
+            account.make_private_dir(&folder)?;
+        }
+        Ok(fresh)
+    }
+
+    /// Removes a fresh copy, whole or not.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn discard_fresh(&self) -> Result<(), EngineError> {
+        let fresh = self.fresh();
+        let failed = || EngineError::io(format!("remove {}", fresh.display()));
+        // Without its marker a copy is never taken for one that is to replace the other.
+        if fresh.exists() {
+            durable::remove(&fresh.join("member.json")).map_err(failed())?;
+        }
+        durable::remove_tree(&fresh).map_err(failed())
+    }
+
+    /// Puts a fresh copy that is marked in the place of the present one, and its marker with it. False when there is none.
+    /// No server may run on either.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`], [`EngineError::Unexpected`]: do it again.
+    pub fn take_fresh(&self, account: &EngineAccount) -> Result<bool, EngineError> {
+        let fresh = MemberPaths::new(&self.fresh(), account)?;
+        let Some(marker) = MemberMarker::read(&fresh)? else {
+            return Ok(false);
+        };
+        let failed = || EngineError::io(format!("replace {}", self.data().display()));
+        let (data, condemned) = (self.data(), self.condemned());
+        // Missing: it was moved already, and what followed was cut short.
+        if fresh.data_state() == DataState::Whole {
+            durable::remove_tree(&condemned).map_err(failed())?;
+            match fs::rename(&data, &condemned) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    return Err(failed()(error));
+                }
+                _ => {}
+            }
+            fs::rename(fresh.data(), &data).map_err(failed())?;
+            durable::sync_parent(&data).map_err(failed())?;
+            durable::sync_parent(&fresh.data()).map_err(failed())?;
+        }
+        durable::remove(&self.rewinding()).map_err(failed())?;
+        marker.write(self, account)?;
+        self.discard_fresh()?;
+        durable::remove_tree(&condemned).map_err(failed())?;
+        Ok(true)
+    }
+
+    /// Makes an empty place for a copy on its way to an archive, or from there. A server may run on the present one.
+    ///
+    /// # Errors
+    /// As [`MemberPaths::prepare_fresh`].
+    pub fn prepare_image(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+        self.discard_image()?;
+        self.require_room()?;
+        self.prepare_passage(account)
+    }
+
+    /// As [`MemberPaths::prepare_image`], for a copy that only passes through, and needs no room.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn prepare_passage(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+        self.discard_image()?;
+        let image = MemberPaths::new(&self.image(), account)?;
+        for folder in [self.image(), self.image().join("log")] {
+            account.make_private_dir(&folder)?;
+        }
+        Ok(image)
+    }
+
+    /// Removes such a copy.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn discard_image(&self) -> Result<(), EngineError> {
+        let failed = EngineError::io(format!("remove {}", self.image().display()));
+        durable::remove_tree(&self.image()).map_err(failed)
+    }
+
+    /// Puts the copy that lies there, which must be durable, in the place of the present data. No server may run on either.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn take_image(&self) -> Result<(), EngineError> {
+        self.remove_data()?;
+        let taken = fs::rename(self.image().join("data"), self.data());
+        let taken = taken.and_then(|()| durable::sync_parent(&self.data()));
+        taken.map_err(EngineError::io(format!("make {}", self.data().display())))?;
+        self.discard_image()
+    }
+
+    /// The present copy stays until the other one is whole, so both must fit. A disk that runs full would stop the server
+    /// that runs on the present one.
+    pub(super) fn require_room(&self) -> Result<(), EngineError> {
+        let data = self.data();
+        let needed = bytes_below(&data) + RESERVE_BYTES;
+        let stat = nix::sys::statvfs::statvfs(self.root())
+            .map_err(|e| EngineError::io(format!("inspect {}", data.display()))(e.into()))?;
+        let free = stat.blocks_available() * stat.fragment_size();
+        if free >= needed {
+            return Ok(());
+        }
+        Err(EngineError::NoRoomBeside {
+            data,
+            needed_mib: needed >> 20,
+            free_mib: free >> 20,
+        })
+    }
+}
+
+/// What stays free beside two copies.
+const RESERVE_BYTES: u64 = 128 << 20;
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use quorate_base::Epoch;
+
+    use super::*;
+    use crate::member::MemberRole;
+
+    fn marker(epoch: u64) -> MemberMarker {
+        MemberMarker {
+            resource: String::from("db-X"),
+            incarnation: String::from("1"),
+            epoch: Epoch(epoch),
+            role: MemberRole::Standby,
+        }
+    }
+
+    fn fill(data: &Path, content: &str) {
+        fs::create_dir_all(data).unwrap();
+        fs::write(data.join("PG_VERSION"), content).unwrap();
+    }
+
+    fn content(paths: &MemberPaths) -> String {
+        fs::read_to_string(paths.data().join("PG_VERSION")).unwrap()
+    }
+
+    /// A member with an old copy, and a fresh one beside it.
+    fn member(root: &Path) -> (EngineAccount, MemberPaths, MemberPaths) {
+        let account = EngineAccount::resolve(None).unwrap();
+        let paths = MemberPaths::new(root, &account).unwrap();
+        fill(&paths.data(), "old");
+        marker(1).write(&paths, &account).unwrap();
+        let fresh = paths.prepare_fresh(&account).unwrap();
+        fill(&fresh.data(), "new");
+        (account, paths, fresh)
+    }
+
+    #[test]
+    fn a_copy_is_replaced_only_by_one_that_is_marked() {
+        let root = tempfile::tempdir().unwrap();
+        let (account, paths, fresh) = member(root.path());
+        assert!(!paths.take_fresh(&account).unwrap());
+        assert_eq!(content(&paths), "old");
+        marker(2).write(&fresh, &account).unwrap();
+        assert!(paths.take_fresh(&account).unwrap());
+        assert_eq!(content(&paths), "new");
+        assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker(2)));
+        assert!(!paths.fresh().exists() && !paths.condemned().exists());
+        assert!(!paths.take_fresh(&account).unwrap());
+    }
+
+    #[test]
+    fn a_replacement_that_was_cut_short_goes_on() {
+        type Cut = fn(&MemberPaths, &MemberPaths);
+        let away: Cut = |paths, _| fs::rename(paths.data(), paths.condemned()).unwrap();
+        let moved: Cut = |paths, fresh| {
+            fs::rename(paths.data(), paths.condemned()).unwrap();
+            fs::rename(fresh.data(), paths.data()).unwrap();
+        };
+        for cut in [away, moved] {
+            let root = tempfile::tempdir().unwrap();
+            let (account, paths, fresh) = member(root.path());
+            // The old copy was left by a rewind that failed.
+            fs::write(paths.rewinding(), "").unwrap();
+            marker(2).write(&fresh, &account).unwrap();
+            cut(&paths, &fresh);
+            assert!(paths.take_fresh(&account).unwrap());
+            assert_eq!(content(&paths), "new");
+            assert_eq!(paths.data_state(), DataState::Whole);
+            assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker(2)));
+        }
+    }
+
+    #[test]
+    fn another_fresh_copy_begins_from_nothing() {
+        let root = tempfile::tempdir().unwrap();
+        let (account, paths, fresh) = member(root.path());
+        marker(2).write(&fresh, &account).unwrap();
+        let again = paths.prepare_fresh(&account).unwrap();
+        assert_eq!(again.data_state(), DataState::Missing);
+        assert!(!paths.take_fresh(&account).unwrap());
+        assert_eq!(content(&paths), "old");
+    }
+}

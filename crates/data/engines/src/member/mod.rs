@@ -1,0 +1,9 @@
+//! The folder of one member, for any SQL engine: its layout, its marker, and the copies beside its data.
+
+mod fresh;
+mod marker;
+mod paths;
+mod upgraded;
+
+pub use marker::{MemberMarker, MemberRole};
+pub use paths::{DataState, MemberPaths};

@@ -1,0 +1,119 @@
+//! A copy of a member's data in another major version, made beside the one that is there.
+//!
+//! ```text
+//!   ROOT/upgrade/data/          as `ROOT/data`
+//!   ROOT/upgrade/member.json    there once the copy is whole; its incarnation is one that the catalog does not know yet
+//! ```
+//!
+//! The catalog says which copy counts: from the transaction on that gives the member that incarnation it is this one, before
+//! that the present one. So a crash at any moment leaves the one or the other.
+
+use std::fs;
+
+use super::marker::MemberMarker;
+use super::paths::MemberPaths;
+use crate::account::EngineAccount;
+use crate::durable;
+use crate::error::EngineError;
+
+impl MemberPaths {
+    /// Makes an empty place for such a copy. A server may run on the present one.
+    ///
+    /// # Errors
+    /// [`EngineError::NoRoomBeside`] where the file system has no room for another copy of this size; [`EngineError::Io`].
+    pub fn prepare_upgrade(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
+        self.discard_upgrade()?;
+        self.require_room()?;
+        let place = MemberPaths::new(&self.upgrade(), account)?;
+        place.prepare(account)?;
+        Ok(place)
+    }
+
+    /// Whether there is such a copy, whole or not.
+    #[must_use]
+    pub fn has_upgrade(&self) -> bool {
+        self.upgrade().exists()
+    }
+
+    /// Removes it.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn discard_upgrade(&self) -> Result<(), EngineError> {
+        let failed = || EngineError::io(format!("remove {}", self.upgrade().display()));
+        if !self.has_upgrade() {
+            return Ok(());
+        }
+        // Without its marker it is never taken for one that is whole.
+        durable::remove(&self.upgrade().join("member.json")).map_err(failed())?;
+        durable::remove_tree(&self.upgrade()).map_err(failed())
+    }
+
+    /// Puts the copy in the place of the present one if it is whole and of this incarnation. No server may run on either.
+    /// What is cut short goes on with [`MemberPaths::take_fresh`].
+    ///
+    /// # Errors
+    /// [`EngineError::Io`], [`EngineError::Unexpected`]: do it again.
+    pub fn take_upgrade(
+        &self,
+        incarnation: &str,
+        account: &EngineAccount,
+    ) -> Result<bool, EngineError> {
+        let place = MemberPaths::new(&self.upgrade(), account)?;
+        let marker = MemberMarker::read(&place)?;
+        if marker.is_none_or(|marker| marker.incarnation != incarnation) {
+            return Ok(false);
+        }
+        self.discard_fresh()?;
+        let failed = || EngineError::io(format!("take {}", self.upgrade().display()));
+        fs::rename(self.upgrade(), self.fresh()).map_err(failed())?;
+        durable::sync_parent(&self.fresh()).map_err(failed())?;
+        self.take_fresh(account)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_base::Epoch;
+
+    use super::*;
+    use crate::member::MemberRole;
+
+    #[test]
+    fn the_copy_is_taken_that_the_catalog_names() {
+        let root = tempfile::tempdir().unwrap();
+        let account = EngineAccount::resolve(None).unwrap();
+        let paths = MemberPaths::new(root.path(), &account).unwrap();
+        let fill = |paths: &MemberPaths, version: &str| {
+            fs::create_dir_all(paths.data()).unwrap();
+            fs::write(paths.data().join("PG_VERSION"), version).unwrap();
+        };
+        let marker = |incarnation: &str| MemberMarker {
+            resource: String::from("db-X"),
+            incarnation: incarnation.to_owned(),
+            epoch: Epoch(2),
+            role: MemberRole::Primary,
+        };
+        fill(&paths, "15");
+        marker("1").write(&paths, &account).unwrap();
+        let place = paths.prepare_upgrade(&account).unwrap();
+        fill(&place, "17");
+        let version = || fs::read_to_string(paths.data().join("PG_VERSION")).unwrap();
+
+        assert!(
+            !paths.take_upgrade("2", &account).unwrap(),
+            "it may not be whole"
+        );
+        marker("2").write(&place, &account).unwrap();
+        assert!(!paths.take_upgrade("1", &account).unwrap());
+        assert!(!paths.take_fresh(&account).unwrap());
+        assert_eq!(version(), "15");
+
+        // Cut short after the first step.
+        fs::rename(paths.upgrade(), paths.fresh()).unwrap();
+        assert!(paths.take_fresh(&account).unwrap());
+        assert_eq!(version(), "17");
+        assert_eq!(MemberMarker::read(&paths).unwrap(), Some(marker("2")));
+        assert!(!paths.has_upgrade() && !paths.take_upgrade("2", &account).unwrap());
+    }
+}

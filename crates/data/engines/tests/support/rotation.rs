@@ -1,0 +1,25 @@
+//! Rotations of checksums, for the tests of `quorate-postgres` and `quorate-mysql`.
+
+use std::time::{Duration, Instant};
+
+use quorate_engines::{Checksums, Comparison, Rotation};
+
+pub(crate) fn in_an_hour() -> Instant {
+    Instant::now() + Duration::from_secs(3_600)
+}
+
+/// The runs of one rotation in which each has time for one part.
+pub(crate) async fn rotation(take: impl AsyncFn(Option<Rotation>) -> Checksums) -> Vec<Checksums> {
+    let mut runs = vec![take(None).await];
+    while let Some(next) = runs.last().unwrap().next.clone() {
+        assert!(runs.len() < 50, "the rotation does not end");
+        runs.push(take(Some(next)).await);
+    }
+    runs
+}
+
+/// The tables that differ, once for each comparison that finds them.
+pub(crate) fn different(comparisons: &[Comparison]) -> Vec<&str> {
+    let names = comparisons.iter().flat_map(|one| &one.different);
+    names.map(String::as_str).collect()
+}

@@ -1,0 +1,53 @@
+//! Compiles the modules of MySQL's and MariaDB's servers, so that no host needs a compiler.
+//!
+//! Where there is none here either, or the program is for another kind of machine, the files are empty.
+
+#[path = "../engines/build/compile.rs"]
+mod compile;
+
+use std::env;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use compile::compile;
+
+/// What MySQL's and MariaDB's servers get, and what is missing without.
+const MODULES: [(&str, &str); 7] = [
+    (
+        "mariadb/quorate_limits",
+        "the master user can obtain SUPER and FILE",
+    ),
+    (
+        "mariadb/quorate_aurora",
+        "drivers cannot discover the members of clusters",
+    ),
+    ("mariadb/quorate_iam", "users cannot log in with IAM tokens"),
+    (
+        "mariadb/in_step",
+        "a KILL can end a commit's wait for the standby",
+    ),
+    (
+        "mysql/quorate_aurora",
+        "drivers cannot discover the members of clusters",
+    ),
+    ("mysql/quorate_iam", "users cannot log in with IAM tokens"),
+    ("mysql/relay_sync", "standbys acknowledge more slowly"),
+];
+
+fn main() {
+    println!("cargo:rerun-if-changed=module");
+    println!("cargo:rerun-if-env-changed=CC");
+    let variable = |name: &str| env::var(name).expect("cargo sets it for build scripts");
+    let folder = PathBuf::from(variable("OUT_DIR"));
+    let is_for_here = variable("HOST") == variable("TARGET");
+    for (name, without) in MODULES {
+        let source = Path::new("module").join(name).with_extension("c");
+        let built = folder.join(name).with_extension("so");
+        let own = built.parent().expect("it lies in the folder");
+        fs::create_dir_all(own).expect("cargo's folder can be written");
+        if !is_for_here || !compile(&[], &source, &built) {
+            println!("cargo:warning=no module {name}: {without}");
+            fs::write(&built, b"").expect("cargo's folder can be written");
+        }
+    }
+}

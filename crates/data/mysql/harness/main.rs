@@ -1,0 +1,12 @@
+//! The program that this crate's tests run as guard.
+
+use std::env;
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    let mut args = env::args_os().skip(1);
+    match args.next() {
+        Some(mode) if mode == "guard" => quorate_engines::guard::main(args),
+        _ => ExitCode::FAILURE,
+    }
+}

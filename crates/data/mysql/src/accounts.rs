@@ -1,0 +1,261 @@
+//! The accounts and procedures that every cluster has, as RDS has them. All of it can be run again at any time.
+//!
+//! The master user has what RDS gives it: not `SUPER`, `FILE` or `SHUTDOWN`. In MySQL it cannot touch the administrator either,
+//! who alone is a `SYSTEM_USER`. MariaDB cannot protect its grant tables from the master user, so the plugin
+//! `quorate_limits.c` takes those privileges from sessions and routines.
+
+use quorate_engines::EngineError;
+
+use crate::REPLICATION_USER;
+use crate::admin::{identifier, literal};
+use crate::flavour::Flavour;
+use crate::password::{PasswordHash, password_hash, sha2_hash};
+use crate::procedures::make_procedures;
+use crate::running::RunningMysql;
+use crate::time_zones::load_time_zones;
+use crate::writes::UNLOGGED;
+
+/// The code with which a policy refuses a password.
+const NOT_VALID_PASSWORD: u16 = 1819;
+const MAKE_MASTER: &str = "create the master user";
+
+/// What RDS grants to the master user.
+const MARIADB_PRIVILEGES: &str = "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, \
+    SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, EXECUTE, REPLICATION SLAVE, BINLOG MONITOR, CREATE VIEW, SHOW VIEW, \
+    CREATE ROUTINE, ALTER ROUTINE, CREATE USER, EVENT, TRIGGER, DELETE HISTORY, SLAVE MONITOR, SET USER";
+
+const MYSQL_PRIVILEGES: &str = "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, \
+    SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, EXECUTE, REPLICATION SLAVE, REPLICATION CLIENT, CREATE VIEW, SHOW VIEW, \
+    CREATE ROUTINE, ALTER ROUTINE, CREATE USER, EVENT, TRIGGER, CREATE ROLE, DROP ROLE";
+/// Those that each version of MySQL has some of. The last three let dumps keep their definers.
+const MYSQL_MORE_PRIVILEGES: [&str; 11] = [
+    "APPLICATION_PASSWORD_ADMIN",
+    "FLUSH_OPTIMIZER_COSTS",
+    "FLUSH_STATUS",
+    "FLUSH_TABLES",
+    "FLUSH_USER_RESOURCES",
+    "ROLE_ADMIN",
+    "SHOW_ROUTINE",
+    "XA_RECOVER_ADMIN",
+    "SET_USER_ID",
+    "SET_ANY_DEFINER",
+    "ALLOW_NONEXISTENT_DEFINER",
+];
+
+/// From MariaDB 11.3 on, `GRANT ALL` on a database includes this one.
+const MARIADB_MORE_PRIVILEGES: [&str; 1] = ["SHOW CREATE ROUTINE"];
+/// MySQL's role with the master user's privileges, by which it makes other administrators.
+const SUPERUSER_ROLE: &str = "rds_superuser_role";
+
+/// What a cluster's first accounts and database are.
+#[derive(Debug, Clone)]
+pub struct Bootstrap {
+    /// The master user's name.
+    pub master_user: String,
+    /// The hash of its password.
+    pub master_hash: PasswordHash,
+    /// The subject of the followers' certificates, as in `/O=Quorate/CN=rdsrepladmin`.
+    pub follower_subject: String,
+    /// The first database; `None` when none was asked for.
+    pub database: Option<String>,
+}
+
+/// Makes the accounts, the procedures and the first database of a server that takes writes.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), EngineError> {
+    let run = |doing: &'static str, sql: String| async move { server.run(doing, &sql).await };
+    if server.flavour() == Flavour::Mariadb {
+        // Those that `mariadb-install-db` makes: the administrator stands in their place.
+        let doing = "remove the initial accounts";
+        let shut = "DELETE FROM mysql.global_priv WHERE Host IN ('localhost', '127.0.0.1', '::1') \
+                    AND User NOT IN ('mariadb.sys', 'rdsadmin')";
+        run(doing, shut.to_owned()).await?;
+        run(doing, String::from("FLUSH PRIVILEGES")).await?;
+    }
+    make_certified(server, REPLICATION_USER, &want.follower_subject).await?;
+    set_master_password(server, &want.master_user, &want.master_hash).await?;
+    if server.flavour() == Flavour::Mysql {
+        make_superuser_role(server).await?;
+        let master = format!("{}@'%'", identifier(&want.master_user));
+        for sql in [
+            format!("GRANT {SUPERUSER_ROLE} TO {master}"),
+            format!("SET DEFAULT ROLE {SUPERUSER_ROLE} TO {master}"),
+        ] {
+            run(MAKE_MASTER, sql).await?;
+        }
+    }
+    make_procedures(server).await?;
+    if let Some(name) = &want.database {
+        let sql = format!("CREATE DATABASE IF NOT EXISTS {}", identifier(name));
+        run("create the initial database", sql).await?;
+    }
+    if let Err(error) = load_time_zones(server).await {
+        // As where a parameter allows short statements only. The server's next start tries again.
+        tracing::warn!(%error, "a cluster starts without named time zones");
+    }
+    run("flush the tables", String::from("FLUSH TABLES")).await
+}
+
+/// Logs nothing where the role is whole.
+async fn make_superuser_role(server: &RunningMysql) -> Result<(), EngineError> {
+    const DOING: &str = "create the master user's role";
+    let is_whole =
+        format!("SELECT 1 FROM mysql.user WHERE User = '{SUPERUSER_ROLE}' AND Grant_priv = 'Y'");
+    if !server.ask(DOING, &is_whole).await?.is_empty() {
+        return Ok(());
+    }
+    let privileges = master_privileges(server).await?;
+    let create = format!("CREATE ROLE IF NOT EXISTS {SUPERUSER_ROLE}");
+    server.run(DOING, &create).await?;
+    let grant = format!("GRANT {privileges} ON *.* TO {SUPERUSER_ROLE} WITH GRANT OPTION");
+    server.run(DOING, &grant).await
+}
+
+/// Makes an account that may follow the binary log, and comes in by its certificate alone.
+pub(crate) async fn make_certified(
+    server: &RunningMysql,
+    user: &str,
+    subject: &str,
+) -> Result<(), EngineError> {
+    const DOING: &str = "create a replication account";
+    let account = format!("{}@'%'", literal(user)?);
+    let require = format!("REQUIRE SUBJECT {}", literal(subject)?);
+    match server
+        .run(
+            DOING,
+            &format!("CREATE USER IF NOT EXISTS {account} {require}"),
+        )
+        .await
+    {
+        Err(error) if error.mysql_code() == Some(NOT_VALID_PASSWORD) => {
+            for sql in past_policy(server, &account, &require)? {
+                server.run(DOING, &sql).await?;
+            }
+        }
+        made => made?,
+    }
+    server
+        .run(
+            DOING,
+            &format!("GRANT REPLICATION SLAVE ON *.* TO {account}"),
+        )
+        .await
+}
+
+/// Makes an account without a password though users have installed a policy that asks for one. A policy judges no hash, and no
+/// change of the table. The account gets its name last, so that one of that name is always whole.
+fn past_policy(
+    server: &RunningMysql,
+    account: &str,
+    require: &str,
+) -> Result<[String; 5], EngineError> {
+    const UNFINISHED: &str = "rdsunfinished";
+    let any = PasswordHash::parse(&format!(
+        "{} {}",
+        sha2_hash(UNFINISHED),
+        password_hash(UNFINISHED)
+    ))?;
+    let any = any.identified(server.flavour(), server.version());
+    let clear = match server.flavour() {
+        Flavour::Mariadb => {
+            "mysql.global_priv SET Priv = JSON_SET(Priv, '$.authentication_string', '')"
+        }
+        Flavour::Mysql => "mysql.user SET authentication_string = ''",
+    };
+    Ok([
+        format!("DROP USER IF EXISTS {UNFINISHED}@'%'"),
+        format!("CREATE USER {UNFINISHED}@'%' IDENTIFIED {any} {require}"),
+        format!("UPDATE {clear} WHERE User = '{UNFINISHED}'"),
+        String::from("FLUSH PRIVILEGES"),
+        format!("RENAME USER {UNFINISHED}@'%' TO {account}"),
+    ])
+}
+
+/// Brings the accounts and tables of a server that an earlier version made to what this one gives.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn keep_up(server: &RunningMysql, master_user: &str) -> Result<(), EngineError> {
+    const DOING: &str = "give the master user its privileges";
+    let name = literal(master_user)?;
+    // A master user that was dropped comes back with its next password.
+    let is_there = format!("SELECT 1 FROM mysql.user WHERE User = {name} AND Host = '%'");
+    if server.flavour() == Flavour::Mysql {
+        make_superuser_role(server).await?;
+    } else if !server.ask(DOING, &is_there).await?.is_empty() {
+        let later = with_known(server, "SET USER", &MARIADB_MORE_PRIVILEGES).await?;
+        let grant = format!("GRANT {later} ON *.* TO {}@'%'", identifier(master_user));
+        server.run(DOING, &grant).await?;
+    }
+    make_procedures(server).await?;
+    load_time_zones(server).await
+}
+
+/// Sets the master user's password. As in RDS this gives the user back, too, and what was taken from it.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn set_master_password(
+    server: &RunningMysql,
+    master_user: &str,
+    hash: &PasswordHash,
+) -> Result<(), EngineError> {
+    for sql in master_statements(server, master_user, hash).await? {
+        server.run(MAKE_MASTER, &sql).await?;
+    }
+    Ok(())
+}
+
+/// As [`set_master_password`], for this server alone: followers hear nothing of it.
+pub(crate) async fn set_own_master_password(
+    server: &RunningMysql,
+    master_user: &str,
+    hash: &PasswordHash,
+) -> Result<(), EngineError> {
+    let statements = master_statements(server, master_user, hash).await?;
+    let unlogged = std::iter::once(UNLOGGED);
+    let statements: Vec<&str> = unlogged
+        .chain(statements.iter().map(String::as_str))
+        .collect();
+    server.ask_apart(MAKE_MASTER, &statements).await
+}
+
+async fn master_statements(
+    server: &RunningMysql,
+    master_user: &str,
+    hash: &PasswordHash,
+) -> Result<[String; 3], EngineError> {
+    let master = format!("{}@'%'", identifier(master_user));
+    let hash = hash.identified(server.flavour(), server.version());
+    let privileges = master_privileges(server).await?;
+    Ok([
+        // With a hash at once: a policy for passwords would refuse an account without one.
+        format!("CREATE USER IF NOT EXISTS {master} IDENTIFIED {hash}"),
+        format!("ALTER USER {master} IDENTIFIED {hash}"),
+        format!("GRANT {privileges} ON *.* TO {master} WITH GRANT OPTION"),
+    ])
+}
+
+/// What the master user is granted, as a list.
+pub(crate) async fn master_privileges(server: &RunningMysql) -> Result<String, EngineError> {
+    match server.flavour() {
+        Flavour::Mariadb => with_known(server, MARIADB_PRIVILEGES, &MARIADB_MORE_PRIVILEGES).await,
+        Flavour::Mysql => with_known(server, MYSQL_PRIVILEGES, &MYSQL_MORE_PRIVILEGES).await,
+    }
+}
+
+/// A list of privileges, and those of `more` that the server's version has.
+async fn with_known(
+    server: &RunningMysql,
+    list: &str,
+    more: &[&str],
+) -> Result<String, EngineError> {
+    let known = server.ask(MAKE_MASTER, "SHOW PRIVILEGES").await?;
+    let known: Vec<String> = known.iter().filter_map(|row| row.get(0)).collect();
+    let more = more.iter().copied();
+    let more = more.filter(|name| known.iter().any(|known| known.eq_ignore_ascii_case(name)));
+    let all: Vec<&str> = std::iter::once(list).chain(more).collect();
+    Ok(all.join(", "))
+}

@@ -1,0 +1,119 @@
+//! What a server gets beside its installation: plugins, a collation, and a module for commits that
+//! wait.
+
+use std::path::PathBuf;
+
+use quorate_engines::{EngineError, said_by};
+
+use crate::flavour::Flavour;
+use crate::paths::MysqlPaths;
+use crate::plugin::Plugins;
+use crate::running::RunningMysql;
+use crate::server::MysqlHost;
+use crate::{collations, in_step, plugin};
+
+/// What could be had.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Additions {
+    /// The installation's plugins and ours.
+    pub(crate) plugins: Option<Plugins>,
+    /// With the installation's collations and one more.
+    pub(crate) collations: Option<PathBuf>,
+    /// Preloaded, so that commits wait to the end.
+    pub(crate) in_step: Option<PathBuf>,
+}
+
+impl Additions {
+    /// What there is for the host's version; made where it is missing.
+    pub(crate) async fn provide(
+        host: &MysqlHost,
+        paths: &MysqlPaths,
+        is_clusters: bool,
+    ) -> Additions {
+        if host.install.flavour == Flavour::Mysql {
+            return Additions {
+                plugins: plugin::provide(host, paths, is_clusters).await,
+                collations: None,
+                in_step: in_step::provide(host),
+            };
+        }
+        Additions {
+            plugins: plugin::provide(host, paths, is_clusters).await,
+            collations: collations::provide(host),
+            in_step: in_step::provide(host).filter(|_| !is_clusters),
+        }
+    }
+}
+
+impl MysqlHost {
+    /// What its servers lack of these additions, one sentence each. No server may run on `paths`, where they are tried.
+    pub(crate) async fn losses(&self, paths: &MysqlPaths) -> Vec<String> {
+        let (flavour, version) = (self.install.flavour, self.install.version);
+        let plugins = plugin::provide(self, paths, true).await;
+        let has_limits =
+            flavour == Flavour::Mysql || plugins.as_ref().is_some_and(|found| found.limits);
+        let (aurora, tokens) = plugins.map_or((false, false), |found| (found.aurora, found.tokens));
+        let without = |what: &str| format!("{flavour} {version} runs without {what}.");
+        let in_step = "Quorate's module for commits that wait for a standby";
+        let losses = [
+            (!has_limits).then(|| without(plugin::LIMITS_LOSS)),
+            (!tokens).then(|| plugin::lacks_tokens(self).unwrap_or_else(|| without("IAM logins"))),
+            (!aurora).then(|| {
+                self.lacks_aurora_tables()
+                    .unwrap_or_else(|| without("the tables that Aurora's drivers read"))
+            }),
+            in_step::provide(self).is_none().then(|| without(in_step)),
+        ];
+        losses.into_iter().flatten().collect()
+    }
+}
+
+impl RunningMysql {
+    /// Writes something by which a trial sees that a follower follows.
+    pub(crate) async fn write_trial_mark(&self) -> Result<(), EngineError> {
+        self.run("write to the server", "CREATE DATABASE trial")
+            .await
+    }
+
+    /// Whether that has arrived here.
+    pub(crate) async fn has_trial_mark(&self) -> Result<bool, EngineError> {
+        let rows = self
+            .ask("query the follower", "SHOW DATABASES LIKE 'trial'")
+            .await?;
+        Ok(!rows.is_empty())
+    }
+}
+
+/// Where the server's program looks for something by itself: its help says so, as in `plugin-dir  /usr/lib/mysql/plugin/`.
+pub(crate) fn own_folder(host: &MysqlHost, option: &str) -> std::io::Result<Option<PathBuf>> {
+    let options = host.install.options();
+    let options = options.iter().filter_map(|option| option.to_str());
+    let arguments: Vec<&str> = std::iter::once("--no-defaults")
+        .chain(options)
+        .chain(["--verbose", "--help"])
+        .collect();
+    let install = &host.install;
+    let help = said_by(&mut install.place.command(&install.server, &arguments, &[]))?;
+    Ok(told(&help, option))
+}
+
+fn told(help: &str, option: &str) -> Option<PathBuf> {
+    let mut lines = help.lines();
+    let folder = lines.find_map(|line| line.strip_prefix(option)?.strip_prefix(' '))?;
+    Some(PathBuf::from(folder.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn the_servers_own_folder_is_read_from_its_help() {
+        let help = "plugin-load \nplugin-dir        /usr/lib/mysql/plugin/\nport  0\n";
+        let found = told(help, "plugin-dir").unwrap();
+        assert_eq!(found, Path::new("/usr/lib/mysql/plugin"));
+        assert_eq!(told("port 0\n", "plugin-dir"), None);
+    }
+}

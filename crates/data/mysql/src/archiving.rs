@@ -1,0 +1,243 @@
+//! The binary log on its way to an archive.
+//!
+//! Each copy of an instance's data has a binary log of its own, and a promotion goes on in another one. All of them have the
+//! same transactions in the same order: how many there are says where one log is left for the next.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::Path;
+
+use mysql_async::Row;
+use quorate_engines::{BinlogPlace, EngineError, LogPart, Logged, blocking};
+
+use crate::admin::literal;
+use crate::binlog::{LogReader, log_files};
+use crate::flavour::Flavour;
+use crate::follow::{sequence, text, transactions};
+use crate::install::MysqlVersion;
+use crate::log_retention::is_held_back;
+use crate::running::RunningMysql;
+use crate::server::uuid;
+use crate::unparsable::{Program, UNPARSABLE, has_unparsable};
+use crate::unrepeatable::{UNREPEATABLE, is_unrepeatable};
+
+const DOING: &str = "look for the log";
+/// The first version of MySQL that knows the statement by this name alone.
+const LOG_STATUS_SINCE: MysqlVersion = MysqlVersion(8, 2, 0);
+
+impl RunningMysql {
+    /// Where the log ends, of which all is on disk, of the copy with this name.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Unexpected`].
+    pub async fn log_end(&self, copy: &str) -> Result<BinlogPlace, EngineError> {
+        // In this order: the number may be that of an earlier place.
+        let flavour = self.flavour();
+        let is_renamed = flavour == Flavour::Mysql && self.version() >= LOG_STATUS_SINCE;
+        let status = if is_renamed {
+            "SHOW BINARY LOG STATUS"
+        } else {
+            "SHOW MASTER STATUS"
+        };
+        let numbered = self.ask_log(DOING, logged_by(flavour)).await?;
+        let rows = self.ask_log(DOING, status).await?;
+        let position = text(&rows, "Position").and_then(|position| position.parse().ok());
+        let (Some(file), Some(position)) = (text(&rows, "File"), position) else {
+            return Err(unexpected("it has no binary log"));
+        };
+        Ok(BinlogPlace {
+            copy: copy.to_owned(),
+            file,
+            position,
+            transaction: number(flavour, &text(&numbered, "at").unwrap_or_default()),
+        })
+    }
+
+    /// Where the log lies that follows `after` and reaches to `end`: some `bytes_max` of it. After a promotion it begins
+    /// with a file of this server's.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`]; [`EngineError::LogGap`] when the server has no log that follows, or none that gives a copy its data.
+    pub async fn logged(
+        &self,
+        after: &BinlogPlace,
+        end: &BinlogPlace,
+        bytes_max: u64,
+    ) -> Result<Logged<BinlogPlace>, EngineError> {
+        let files = self.log_files()?;
+        let (mut at, goes_on) = (after.clone(), after.copy == end.copy);
+        let mut left_at = None;
+        let is_behind = end.file == after.file && end.position < after.position;
+        if goes_on && (end.transaction < after.transaction || is_behind) {
+            return Err(gap("the binary log was reset"));
+        }
+        if !goes_on {
+            let (file, before) = self.first_after(&files, after.transaction).await?;
+            left_at = Some(before);
+            at = BinlogPlace {
+                copy: end.copy.clone(),
+                file,
+                position: 0,
+                transaction: before,
+            };
+        }
+        let from = files.iter().position(|file| *file == at.file);
+        let from = from.ok_or_else(|| removed(&at.file))?;
+        let (mut parts, mut bytes) = (Vec::new(), 0);
+        for file in &files[from..] {
+            let path = self.paths().data().join(file);
+            let is_last = *file == end.file;
+            let length = if is_last {
+                end.position
+            } else {
+                length(&path)?
+            };
+            let begin = if *file == at.file { at.position } else { 0 };
+            if length > begin {
+                parts.push(LogPart {
+                    name: format!("{}/{file}", end.copy),
+                    path,
+                    at: begin,
+                    bytes: length - begin,
+                });
+                bytes += length - begin;
+            }
+            at.file.clone_from(file);
+            at.position = length;
+            if is_last {
+                at = end.clone();
+                break;
+            }
+            if bytes >= bytes_max {
+                break;
+            }
+        }
+        self.check_statements(&parts, after.transaction).await?;
+        Ok(Logged {
+            parts,
+            end: at,
+            left_at,
+        })
+    }
+
+    /// Bytes of log that the server would have removed by now, if an archive that ends at `archived` did not need them.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn held_back_bytes(&self, archived: &BinlogPlace) -> Result<u64, EngineError> {
+        let files = self.log_files()?;
+        // After a promotion the place is in another copy's log.
+        let from = files.iter().position(|file| *file == archived.file);
+        let data = self.paths().data();
+        let found = files[from.unwrap_or(0)..].iter();
+        // A file that is gone takes no room.
+        let found = found.filter_map(|file| fs::metadata(data.join(file)).ok());
+        Ok(found.filter(is_held_back).map(|file| file.len()).sum())
+    }
+
+    /// Fails at a statement in the parts that gives no copy the server's data. The first `archived` transactions are old.
+    async fn check_statements(&self, parts: &[LogPart], archived: u64) -> Result<(), EngineError> {
+        let flavour = self.flavour();
+        for part in parts {
+            let (path, from, end) = (part.path.clone(), part.at, part.at + part.bytes);
+            let read = blocking(move || {
+                let (mut has_unrepeatable, mut programs) = (false, Vec::new());
+                let mut log = LogReader::open(&path)?;
+                log.go_to(from)?;
+                log.each_statement(end, archived, |statement| {
+                    has_unrepeatable |= is_unrepeatable(flavour, statement.text);
+                    programs.extend(Program::of(statement));
+                })?;
+                Ok((has_unrepeatable, programs))
+            });
+            let (has_unrepeatable, programs) = read.await.map_err(EngineError::io(DOING))?;
+            if has_unrepeatable {
+                return Err(gap(UNREPEATABLE));
+            }
+            if has_unparsable(self, &programs).await? {
+                return Err(gap(UNPARSABLE));
+            }
+        }
+        Ok(())
+    }
+
+    fn log_files(&self) -> Result<Vec<String>, EngineError> {
+        log_files(&self.paths().data()).map_err(EngineError::io(DOING))
+    }
+
+    /// The newest file that begins at or before a transaction, and before this server logged anything that it did not get
+    /// from another one; with the number of the last transaction before it.
+    async fn first_after(
+        &self,
+        files: &[String],
+        transaction: u64,
+    ) -> Result<(String, u64), EngineError> {
+        let (flavour, own) = (self.flavour(), self.config().await.server_id);
+        for file in files.iter().rev() {
+            let query = format!("SHOW BINLOG EVENTS IN {} LIMIT 3", literal(file)?);
+            let events = self.ask_log(DOING, &query).await?;
+            let column =
+                |row: &Row, name| text(std::slice::from_ref(row), name).unwrap_or_default();
+            let list = events
+                .iter()
+                .find(|row| matches!(&*column(row, "Event_type"), "Gtid_list" | "Previous_gtids"));
+            let Some(list) = list.map(|row| column(row, "Info")) else {
+                continue;
+            };
+            let list = list.trim_matches(['[', ']']);
+            let has_own = match flavour {
+                Flavour::Mariadb => list.split('-').nth(1) == Some(&*own.to_string()),
+                Flavour::Mysql => list.contains(&uuid(own)),
+            };
+            let before = number(flavour, list);
+            if before <= transaction && !has_own {
+                return Ok((file.clone(), before));
+            }
+        }
+        Err(gap(
+            "the primary's binary log starts after the end of the archived log",
+        ))
+    }
+}
+
+/// The question for what a server has logged.
+pub(crate) fn logged_by(flavour: Flavour) -> &'static str {
+    match flavour {
+        Flavour::Mariadb => "SELECT @@GLOBAL.gtid_binlog_pos AS at",
+        Flavour::Mysql => "SELECT @@GLOBAL.gtid_executed AS at",
+    }
+}
+
+/// How many transactions a position or a set stands for.
+fn number(flavour: Flavour, at: &str) -> u64 {
+    match flavour {
+        Flavour::Mariadb => sequence(at).unwrap_or(0),
+        Flavour::Mysql => transactions(at),
+    }
+}
+
+fn gap(why: &str) -> EngineError {
+    EngineError::LogGap {
+        why: why.to_owned(),
+    }
+}
+
+fn removed(file: &str) -> EngineError {
+    gap(&format!("the server has removed {file}"))
+}
+
+fn unexpected(answer: &str) -> EngineError {
+    EngineError::Unexpected {
+        doing: DOING.to_owned(),
+        answer: answer.to_owned(),
+    }
+}
+
+fn length(path: &Path) -> Result<u64, EngineError> {
+    match fs::metadata(path) {
+        Err(e) if e.kind() == ErrorKind::NotFound => Err(removed(
+            &path.file_name().unwrap_or_default().to_string_lossy(),
+        )),
+        found => Ok(found.map_err(EngineError::io(DOING))?.len()),
+    }
+}

@@ -1,0 +1,430 @@
+//! The files of a binary log, read event by event: as much of their format as tells transactions apart.
+//!
+//! The layouts are those of the engines' manuals: "Binlog Event Header", `GTID_EVENT` and `GTID_LIST_EVENT` for MariaDB,
+//! `Gtid_event` and `Previous_gtids_event` for MySQL. The client library knows MySQL's alone, and holds each event in memory.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
+use std::path::Path;
+
+use crate::external::Fields;
+use crate::gtid_set::GtidSet;
+
+pub(crate) const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
+pub(crate) const HEADER_BYTES: usize = 19;
+/// Where a header has the end of its event in the file, and its flags.
+const END_AT: usize = 13;
+const FLAGS_AT: usize = 17;
+/// In the flags of a file's first event, as long as the file was not closed.
+const IN_USE: u8 = 1;
+/// Far above the longest event whose body is read: a list of all servers that ever led.
+const BODY_BYTES_MAX: u64 = 16 << 20;
+
+pub(crate) const QUERY: u8 = 2;
+const STOP: u8 = 3;
+const ROTATE: u8 = 4;
+pub(crate) const FORMAT: u8 = 15;
+pub(crate) const TABLE_MAP: u8 = 19;
+pub(crate) const MYSQL_GTID: u8 = 33;
+pub(crate) const MYSQL_PREVIOUS: u8 = 35;
+const MYSQL_TAGGED_GTID: u8 = 42;
+pub(crate) const MARIADB_CHECKPOINT: u8 = 161;
+pub(crate) const MARIADB_GTID: u8 = 162;
+pub(crate) const MARIADB_PREVIOUS: u8 = 163;
+
+/// The name that MariaDB's transactions have in a [`GtidSet`]: all its servers number them in one sequence.
+pub(crate) const ONE_SEQUENCE: &str = "";
+
+/// The files of the log in a data folder, oldest first.
+pub(crate) fn log_files(data: &Path) -> io::Result<Vec<String>> {
+    listed(&data.join("binlog.index"))
+}
+
+/// The names of the files in the index of a binary log or a relay log.
+pub(crate) fn listed(index: &Path) -> io::Result<Vec<String>> {
+    let index = fs::read_to_string(index)?;
+    let names = index.lines().filter_map(|line| line.rsplit('/').next());
+    Ok(names.map(str::to_owned).collect())
+}
+
+/// The number in the name of a log's file. An error for any other name.
+pub(crate) fn number_of(name: &str) -> io::Result<u64> {
+    let number = name
+        .strip_prefix("binlog.")
+        .and_then(|digits| digits.parse().ok());
+    number.ok_or_else(|| io::Error::other(format!("{name} is no file of a binary log")))
+}
+
+/// Has the first bytes of a file say that its server has closed it.
+pub(crate) fn mark_as_closed(head: &mut [u8]) {
+    if let Some(flags) = head.get_mut(MAGIC.len() + FLAGS_AT) {
+        *flags &= !IN_USE;
+    }
+}
+
+/// The event with which a source begins its stream: it names the file that follows.
+pub(crate) fn start_of_stream() -> Vec<u8> {
+    const ARTIFICIAL: u8 = 0x20;
+    const BODY: &[u8] = b"\x04\0\0\0\0\0\0\0binlog.000001";
+    const BYTES: usize = HEADER_BYTES + BODY.len() + 4;
+    let mut event = vec![0; HEADER_BYTES];
+    // Its kind, the id of any other server, and its length.
+    (event[4], event[5], event[9]) = (ROTATE, 1, BYTES.to_le_bytes()[0]);
+    event[FLAGS_AT] = ARTIFICIAL;
+    event.extend(BODY);
+    event.extend(crc32fast::hash(&event).to_le_bytes());
+    event
+}
+
+/// The transactions that were logged before a file.
+pub(crate) fn previous(path: &Path) -> io::Result<GtidSet> {
+    let mut log = LogReader::open(path)?;
+    while let Some(event) = log.next_event()? {
+        if let Event::Previous(before) = event {
+            return Ok(before);
+        }
+    }
+    let why = format!("{} does not say what was logged before it", path.display());
+    Err(io::Error::other(why))
+}
+
+/// The place in a server's binary log where a set of its transactions ends.
+pub(crate) fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
+    for name in log_files(data)?.into_iter().rev() {
+        let file = data.join(&name);
+        if set.covers(&previous(&file)?) {
+            let mut log = LogReader::open(&file)?;
+            log.seek_beyond(set)?;
+            return Ok((name, log.position()));
+        }
+    }
+    Err(io::Error::other(
+        "the binary log begins after the transactions that are looked for",
+    ))
+}
+
+/// The oldest file that MariaDB reads after a crash in this one, by the note at its start. MySQL reads the last file alone.
+pub(crate) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
+    let mut log = LogReader::open(path)?;
+    while let Some(Event::Format { .. } | Event::Previous(_) | Event::Note) = log.next_event()? {
+        if log.read[4] == MARIADB_CHECKPOINT {
+            let mut body = log.body()?;
+            let name = body.number(4).and_then(|bytes| body.bytes(bytes));
+            return Ok(name.map(|name| String::from_utf8_lossy(name).into_owned()));
+        }
+    }
+    Ok(None)
+}
+
+/// What an event is for.
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// The first of a file: how the others are read.
+    Format {
+        /// Whether the server never closed the file.
+        in_use: bool,
+    },
+    /// The transactions that were logged before the file.
+    Previous(GtidSet),
+    /// The first event of a transaction.
+    Begin(Transaction),
+    /// A further event of a transaction.
+    Change,
+    /// A note about the log itself.
+    Note,
+}
+
+/// A transaction's name and time.
+#[derive(Debug)]
+pub(crate) struct Transaction {
+    /// The server that numbered it, as in a [`GtidSet`].
+    pub(crate) server: String,
+    pub(crate) number: u64,
+    /// MySQL: when it was committed. MariaDB: the whole second in which its last statement began. In microseconds since 1970.
+    pub(crate) time_us: u64,
+}
+
+/// A statement that is logged as text.
+pub(crate) struct Statement<'a> {
+    /// The default database of its session.
+    pub(crate) database: &'a [u8],
+    pub(crate) text: &'a [u8],
+    /// The bits of its session's `sql_mode`.
+    pub(crate) sql_mode: Option<u64>,
+}
+
+/// A file of the log. Only the events that name transactions are held in memory.
+pub(crate) struct LogReader {
+    file: BufReader<File>,
+    length: u64,
+    /// Where the present event begins and ends.
+    at: u64,
+    end: u64,
+    /// What was read of the present event, and how much of it was not.
+    read: Vec<u8>,
+    unread: u64,
+}
+
+impl LogReader {
+    pub(crate) fn open(path: &Path) -> io::Result<LogReader> {
+        let file = File::open(path)?;
+        let length = file.metadata()?.len();
+        let mut file = BufReader::with_capacity(1 << 20, file);
+        let mut magic = [0; MAGIC.len()];
+        file.read_exact(&mut magic)?;
+        if magic != MAGIC {
+            return Err(io::Error::other("it is not a binary log"));
+        }
+        Ok(LogReader {
+            file,
+            length,
+            at: 0,
+            end: MAGIC.len() as u64,
+            read: Vec::new(),
+            unread: 0,
+        })
+    }
+
+    /// Has the next event be the one that begins at `position`; the first one, where that lies before it.
+    pub(crate) fn go_to(&mut self, position: u64) -> io::Result<()> {
+        self.end = position.max(MAGIC.len() as u64);
+        self.unread = 0;
+        self.file.seek(SeekFrom::Start(self.end)).map(drop)
+    }
+
+    /// The present event, where it is a statement.
+    pub(crate) fn statement(&mut self) -> io::Result<Option<Statement<'_>>> {
+        if self.read.get(4) != Some(&QUERY) {
+            return Ok(None);
+        }
+        Ok(statement(self.body()?))
+    }
+
+    /// Whether the present event of a relay log says that its source goes on in the file `name`, or in another. None for other events.
+    pub(crate) fn turns_to(&mut self, name: &str) -> io::Result<Option<bool>> {
+        if self.read.get(4) != Some(&ROTATE) {
+            return Ok(None);
+        }
+        // A position comes before the name, and a checksum may follow. Relay logs name each other in the same way.
+        let named = self.body()?.0.get(8..).unwrap_or_default();
+        let is_of_source = named.starts_with(b"binlog.");
+        Ok(is_of_source.then(|| named.starts_with(name.as_bytes())))
+    }
+
+    /// The database and the table whose rows follow, where the present event names them.
+    pub(crate) fn mapped_table(&mut self) -> io::Result<Option<(String, String)>> {
+        if self.read.get(4) != Some(&TABLE_MAP) {
+            return Ok(None);
+        }
+        Ok(mapped_table(self.body()?))
+    }
+
+    /// Where the present event begins.
+    pub(crate) fn position(&self) -> u64 {
+        self.at
+    }
+
+    pub(crate) fn event_bytes(&self) -> u64 {
+        self.end - self.at
+    }
+
+    /// Whether the present event of a relay log began at this position of its source's file. None where it does not tell: since
+    /// MariaDB 11.4 only the first and the last event of a transaction do.
+    pub(crate) fn was_logged_at(&self, position: u64) -> Option<bool> {
+        let end = Fields(&self.read[END_AT..])
+            .number(4)
+            .filter(|end| *end != 0)?;
+        Some((position + self.event_bytes()) % (1 << 32) == end)
+    }
+
+    /// Goes to the next event. None at the end of the file, and at an event that a crash has cut short.
+    pub(crate) fn next_event(&mut self) -> io::Result<Option<Event>> {
+        let skipped = i64::try_from(std::mem::take(&mut self.unread)).map_err(io::Error::other)?;
+        self.file.seek_relative(skipped)?;
+        self.at = self.end;
+        if self.at + HEADER_BYTES as u64 > self.length {
+            return Ok(None);
+        }
+        self.read.resize(HEADER_BYTES, 0);
+        self.file.read_exact(&mut self.read)?;
+        let number = |at: usize| Fields(&self.read[at..]).number(4).unwrap_or_default();
+        let (second, kind, bytes) = (number(0), self.read[4], number(9));
+        if bytes < HEADER_BYTES as u64 || self.at + bytes > self.length {
+            return Ok(None);
+        }
+        (self.end, self.unread) = (self.at + bytes, bytes - HEADER_BYTES as u64);
+        let event = match kind {
+            FORMAT => {
+                let in_use = self.read[FLAGS_AT] & IN_USE != 0;
+                // The checksum is that of the event without this flag.
+                self.read[FLAGS_AT] &= !IN_USE;
+                Some(Event::Format { in_use })
+            }
+            MYSQL_GTID => mysql_transaction(self.body()?).map(Event::Begin),
+            MARIADB_GTID => mariadb_transaction(self.body()?, second).map(Event::Begin),
+            MYSQL_PREVIOUS => mysql_previous(self.body()?).map(Event::Previous),
+            MARIADB_PREVIOUS => mariadb_previous(self.body()?).map(Event::Previous),
+            // Only an administrator may tag transactions.
+            MYSQL_TAGGED_GTID => None,
+            STOP | ROTATE | MARIADB_CHECKPOINT => Some(Event::Note),
+            _ => Some(Event::Change),
+        };
+        let unread = || io::Error::other(format!("its event at {} cannot be read", self.at));
+        event.map(Some).ok_or_else(unread)
+    }
+
+    /// Goes to the first transaction that is not in the set. False when the whole events end before one.
+    pub(crate) fn seek_beyond(&mut self, set: &GtidSet) -> io::Result<bool> {
+        while let Some(event) = self.next_event()? {
+            if matches!(event, Event::Begin(begun) if !set.contains(&begun.server, begun.number)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Shows each statement between here and `end`. A reader that is at a file's start passes over the first `known` transactions
+    /// of the whole log.
+    pub(crate) fn each_statement(
+        &mut self,
+        end: u64,
+        known: u64,
+        mut note: impl FnMut(&Statement<'_>),
+    ) -> io::Result<()> {
+        let (mut count, mut is_new) = (None, true);
+        while let Some(event) = self.next_event()? {
+            match event {
+                _ if self.position() >= end => break,
+                Event::Previous(before) => count = Some(before.count()),
+                Event::Begin(begun) => {
+                    // MariaDB numbers all transactions in one sequence, and MySQL those of each server.
+                    count = if begun.server == ONE_SEQUENCE {
+                        Some(begun.number)
+                    } else {
+                        count.map(|count| count + 1)
+                    };
+                    is_new = count.is_none_or(|count| count > known);
+                }
+                Event::Change if is_new => self.statement()?.iter().for_each(&mut note),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the present event, whole.
+    pub(crate) fn copy_event(&mut self, to: &mut impl Write) -> io::Result<()> {
+        to.write_all(&self.read)?;
+        let unread = std::mem::take(&mut self.unread);
+        // `io::copy` would flush its target and ask the kernel about both files, for each event.
+        let mut rest = (&mut self.file).take(unread);
+        while rest.limit() > 0 {
+            let part = rest.fill_buf()?;
+            if part.is_empty() {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            to.write_all(part)?;
+            let bytes = part.len();
+            rest.consume(bytes);
+        }
+        Ok(())
+    }
+
+    fn body(&mut self) -> io::Result<Fields<'_>> {
+        let bytes = self.unread.min(BODY_BYTES_MAX);
+        self.unread -= bytes;
+        (&mut self.file).take(bytes).read_to_end(&mut self.read)?;
+        Ok(Fields(&self.read[HEADER_BYTES..]))
+    }
+}
+
+fn statement(mut body: Fields<'_>) -> Option<Statement<'_>> {
+    let _thread_and_seconds = body.bytes(8)?;
+    let (database_bytes, _error) = (body.number(1)?, body.number(2)?);
+    let settings_bytes = body.number(2)?;
+    // Both engines write the session's switches first, under the key 0, and then its mode under the key 1.
+    let sql_mode = match body.bytes(settings_bytes)? {
+        [0, _, _, _, _, 1, mode @ ..] => Fields(mode).number(8),
+        _ => None,
+    };
+    let database = body.bytes(database_bytes)?;
+    let (_, text) = body.0.split_first()?;
+    // Quorate's servers log with checksums, the engines' default.
+    let text = text.get(..text.len().checked_sub(4)?)?;
+    Some(Statement {
+        database,
+        text,
+        sql_mode,
+    })
+}
+
+fn mapped_table(mut body: Fields<'_>) -> Option<(String, String)> {
+    let _id_and_flags = body.bytes(8)?;
+    let mut name = || {
+        let bytes = body.number(1)?;
+        let name = String::from_utf8_lossy(body.bytes(bytes)?).into_owned();
+        body.bytes(1).map(|_terminator| name)
+    };
+    Some((name()?, name()?))
+}
+
+fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
+    /// In this server's time of the commit: that of the server where the transaction began follows.
+    const HAS_ORIGINAL: u64 = 1 << 55;
+    let _flags = body.bytes(1)?;
+    let (server, number) = (hex::encode(body.bytes(16)?), body.number(8)?);
+    let _logical_clock = body.bytes(17)?;
+    let time_us = match body.number(7)? {
+        own if own & HAS_ORIGINAL == 0 => own,
+        _ => body.number(7)?,
+    };
+    Some(Transaction {
+        server,
+        number,
+        time_us,
+    })
+}
+
+fn mariadb_transaction(mut body: Fields<'_>, second: u64) -> Option<Transaction> {
+    Some(Transaction {
+        server: ONE_SEQUENCE.to_owned(),
+        number: body.number(8)?,
+        time_us: second * 1_000_000,
+    })
+}
+
+fn mysql_previous(mut body: Fields<'_>) -> Option<GtidSet> {
+    let mut set = GtidSet::default();
+    for _ in 0..body.number(8)? {
+        let server = hex::encode(body.bytes(16)?);
+        for _ in 0..body.number(8)? {
+            let (first, after_last) = (body.number(8)?, body.number(8)?);
+            set.add(&server, (first, after_last.checked_sub(1)?));
+        }
+    }
+    Some(set)
+}
+
+fn mariadb_previous(mut body: Fields<'_>) -> Option<GtidSet> {
+    /// The bits above are flags.
+    const COUNT: u64 = (1 << 28) - 1;
+    let mut set = GtidSet::default();
+    for _ in 0..body.number(4)? & COUNT {
+        let _domain_and_server = body.bytes(8)?;
+        set.add(ONE_SEQUENCE, (1, body.number(8)?));
+    }
+    Some(set)
+}
+
+/// Events for tests.
+#[cfg(test)]
+pub(crate) fn event(kind: u8, second: u32, flags: u8, body: &[u8]) -> Vec<u8> {
+    let mut event = vec![0; HEADER_BYTES];
+    event[..4].copy_from_slice(&second.to_le_bytes());
+    event[4] = kind;
+    let bytes = u32::try_from(HEADER_BYTES + body.len()).unwrap();
+    event[9..13].copy_from_slice(&bytes.to_le_bytes());
+    event[FLAGS_AT] = flags;
+    event.extend_from_slice(body);
+    event
+}

@@ -1,0 +1,105 @@
+//! MySQL 8's usual collation, for servers that do not have it: dumps of MySQL 8 name it in every table.
+//!
+//! MariaDB has it from 11.4.5 on, under MySQL's number: tables go on there as they are. Before, a server takes it from a
+//! description beside those of its installation. It sorts by Unicode 5.2 then, where MySQL goes by 9.0.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use quorate_engines::modules::{is_news, make_folder, write_file};
+use quorate_engines::{Place, durable};
+
+use crate::additions::own_folder;
+use crate::install::MysqlVersion;
+use crate::server::MysqlHost;
+
+/// The first version that has the collation itself.
+const BUILT_IN: MysqlVersion = MysqlVersion(11, 4, 5);
+/// The file that lists all collations, and how it ends.
+const INDEX: &str = "Index.xml";
+const END: &str = "</charsets>";
+const DESCRIPTION: &str = r#"<charset name="utf8mb4">
+  <collation name="utf8mb4_0900_ai_ci" id="255" version="5.2.0">
+    <flag>nopad</flag>
+    <rules></rules>
+  </collation>
+</charset>
+"#;
+
+/// The folder with the host's collations and this one; none where the server has it, or where that cannot be made.
+pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
+    if host.install.version >= BUILT_IN {
+        return None;
+    }
+    let folder = host
+        .modules
+        .join(format!("charsets-{}", host.install.version));
+    if folder.is_dir() {
+        return Some(folder);
+    }
+    let made = own_folder(host, "character-sets-dir").and_then(|own| {
+        let own =
+            own.ok_or_else(|| io::Error::other("its help output names no folder of collations"))?;
+        make(&host.install.place, &own, &host.modules, &folder)
+    });
+    match made {
+        Ok(()) => Some(folder),
+        Err(error) => {
+            if is_news(&folder) {
+                let version = host.install.version;
+                tracing::warn!(%error, "MariaDB {version} runs without the collation utf8mb4_0900_ai_ci");
+            }
+            None
+        }
+    }
+}
+
+/// Links to the installation's files, and its index with one collation more.
+fn make(place: &Place, own: &Path, modules: &Path, folder: &Path) -> io::Result<()> {
+    let index = String::from_utf8(place.read(&own.join(INDEX))?).map_err(io::Error::other)?;
+    let (before, after) = index
+        .rsplit_once(END)
+        .ok_or_else(|| io::Error::other(format!("{INDEX} does not end as expected")))?;
+    let unfinished = folder.with_extension(std::process::id().to_string());
+    if unfinished.exists() {
+        fs::remove_dir_all(&unfinished)?;
+    }
+    make_folder(modules)?;
+    make_folder(&unfinished)?;
+    for file in place.names(own) {
+        if file != INDEX {
+            symlink(own.join(&file), unfinished.join(&file))?;
+        }
+    }
+    let index = format!("{before}{DESCRIPTION}{END}{after}");
+    write_file(&unfinished.join(INDEX), index.as_bytes())?;
+    match fs::rename(&unfinished, folder) {
+        // Another server that starts at the same time has made it.
+        Err(_) if folder.is_dir() => fs::remove_dir_all(&unfinished),
+        renamed => renamed.and_then(|()| durable::sync_parent(folder)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_index_has_one_collation_more_and_all_else_is_the_installations() {
+        let place = tempfile::tempdir().unwrap();
+        let (own, modules) = (place.path().join("own"), place.path().join("modules"));
+        fs::create_dir(&own).unwrap();
+        fs::write(own.join("latin2.xml"), "latin2").unwrap();
+        fs::write(own.join(INDEX), "<charsets>\n</charsets>\n").unwrap();
+        let folder = modules.join("charsets");
+        make(&Place::default(), &own, &modules, &folder).unwrap();
+        let index = fs::read_to_string(folder.join(INDEX)).unwrap();
+        assert!(index.contains("utf8mb4_0900_ai_ci") && index.ends_with("</charsets>\n"));
+        assert_eq!(
+            fs::read_to_string(folder.join("latin2.xml")).unwrap(),
+            "latin2"
+        );
+    }
+}

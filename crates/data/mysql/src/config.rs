@@ -1,0 +1,372 @@
+//! The configuration file of one server: all ours, written anew at each start and change.
+//!
+//! Invariants
+//! - Settings that replication, durability or the administrator's access stand on cannot be overridden.
+//! - A value cannot leave its quotes, nor a name its line.
+//! - The server reads this file and no other (`--defaults-file`).
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use quorate_engines::logins::DeskAddress;
+use quorate_engines::logs::EngineLog;
+use quorate_engines::{EngineError, fnv1a};
+
+use crate::additions::Additions;
+use crate::flavour::Flavour;
+use crate::parameter_names::{READ_ONLY, is_on, option_name};
+use crate::paths::MysqlPaths;
+use crate::standing::{self, CHARACTER_SET, LOADED};
+
+/// Whether events run. On a server that follows none does.
+pub(crate) const EVENT_SCHEDULER: &str = "event_scheduler";
+/// MariaDB's for `utf8mb4`, until version 11.4.
+const MARIADB_COLLATION: &str = "utf8mb4_general_ci";
+
+/// The role of a server in replication.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MysqlRole {
+    /// Takes writes: what it acknowledges is on its disk.
+    Writer {
+        /// Whether pages are written twice: needed unless a crash cannot leave half of 16 KiB behind.
+        doublewrite: bool,
+        /// Whether what is written first survives whenever what is written later does. The binary log is then the only
+        /// one that commits wait for: InnoDB has written its own log before, and finds in the binary log what to commit.
+        in_order: bool,
+        /// Whether all that it writes comes from a server that it follows: it then takes nothing from clients, and logs for
+        /// followers of its own what it applies.
+        replicates: bool,
+        /// Its part in putting each commit on two servers before the client gets an answer.
+        pair: Pair,
+    },
+    /// Follows, over files that are thrown away when it crashes: it syncs nothing.
+    Reader,
+}
+
+/// A server's part in a pair of which both have a commit before a client hears of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pair {
+    /// None, or one that begins later.
+    Apart,
+    /// It takes writes, and waits for the other one from its start on.
+    Waits,
+    /// It follows, and answers when it has received something.
+    Answers,
+    /// As `Answers`, over files of a server that took writes: what nobody had answered for is undone instead of committed.
+    Returns,
+}
+
+impl MysqlRole {
+    /// Whether it takes nothing from clients.
+    pub(crate) fn follows(self) -> bool {
+        match self {
+            MysqlRole::Writer { replicates, .. } => replicates,
+            MysqlRole::Reader => true,
+        }
+    }
+
+    /// Whether a writer counts on what it has received.
+    pub(crate) fn answers(self) -> bool {
+        matches!(
+            self,
+            MysqlRole::Writer {
+                pair: Pair::Answers | Pair::Returns,
+                ..
+            }
+        )
+    }
+}
+
+/// The configuration of one server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MysqlConfig {
+    /// Where it listens for clients and followers.
+    pub listen: SocketAddr,
+    /// Tells it from the other servers of its cluster: see [`server_id`].
+    pub server_id: u32,
+    /// The parameter group's values, by name. The caller leaves out what names a file or a program.
+    pub parameters: BTreeMap<String, String>,
+    /// Its role in replication.
+    pub role: MysqlRole,
+    /// Whether clients read only from its start on, though it takes writes.
+    pub reads_only: bool,
+    /// The answers for Aurora's drivers, where the server belongs to a cluster.
+    pub aurora: Option<AuroraFacts>,
+    /// Where it asks about users that come in with tokens; none where nobody answers.
+    pub token_desk: Option<DeskAddress>,
+}
+
+/// The facts that Aurora's drivers ask a server for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AuroraFacts {
+    /// The DB instance identifier.
+    pub instance: String,
+    /// The cluster's engine version.
+    pub version: String,
+    /// The members that run, as `NAME SESSION,…`, the writer first.
+    pub members: String,
+}
+
+/// A number for the server of a member, made of its id.
+#[must_use]
+pub fn server_id(member: &str) -> u32 {
+    let hash = fnv1a(member.as_bytes());
+    let folded = (hash >> 32) as u32 ^ (hash & 0xFFFF_FFFF) as u32;
+    folded.max(1)
+}
+
+impl MysqlConfig {
+    /// The text of `my.cnf`.
+    ///
+    /// # Errors
+    /// [`EngineError::Parameter`] for a value that cannot be written.
+    pub(crate) fn render(
+        &self,
+        flavour: Flavour,
+        paths: &MysqlPaths,
+        additions: &Additions,
+    ) -> Result<String, EngineError> {
+        let owned: BTreeMap<String, String> =
+            self.owned(flavour, paths, additions).into_iter().collect();
+        let mut settings: BTreeMap<String, String> = standing::defaults(flavour)
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect();
+        for (name, value) in &self.parameters {
+            check_name(name)?;
+            let Some(option) = option_name(name, value) else {
+                continue;
+            };
+            // A name stands once, so that the last word is had below.
+            let is_set_here = settings.contains_key(name)
+                || name == "collation_server"
+                || owned.contains_key(name);
+            settings.insert(
+                if is_set_here { name.clone() } else { option },
+                value.clone(),
+            );
+        }
+        if !self.collation_fits() {
+            settings.remove("collation_server");
+        }
+        // Later versions of MariaDB have another one, and clusters keep theirs.
+        if flavour == Flavour::Mariadb
+            && settings
+                .get("character_set_server")
+                .is_some_and(|set| set == CHARACTER_SET)
+        {
+            let collation = settings.entry(String::from("collation_server"));
+            collation.or_insert_with(|| MARIADB_COLLATION.to_owned());
+        }
+        settings.extend(owned);
+        let mut text = format!(
+            "# Written by Quorate at each start and change: changes here are lost.\n[{}]\n",
+            flavour.server()
+        );
+        for (name, value) in settings {
+            let _ = writeln!(text, "{name} = {}", quote(&name, &value)?);
+        }
+        Ok(text)
+    }
+
+    /// Whether the collation is one of the character set, without which no server starts. Two groups may have set them.
+    pub(crate) fn collation_fits(&self) -> bool {
+        let get = |name: &str| self.parameters.get(name).map(String::as_str);
+        let set = get("character_set_server").unwrap_or(CHARACTER_SET);
+        get("collation_server").is_none_or(|collation| {
+            collation == set
+                || collation
+                    .strip_prefix(set)
+                    .is_some_and(|rest| rest.starts_with('_'))
+        })
+    }
+
+    /// Whether the parameter group makes the server read-only.
+    fn is_frozen(&self) -> bool {
+        self.parameters
+            .get(READ_ONLY)
+            .is_some_and(|value| is_on(value))
+    }
+
+    fn owned(
+        &self,
+        flavour: Flavour,
+        paths: &MysqlPaths,
+        additions: &Additions,
+    ) -> Vec<(String, String)> {
+        let path = |path: &Path| path.to_string_lossy().into_owned();
+        let tls = paths.server_tls();
+        let standing = standing::owned(flavour);
+        let mut owned: Vec<(&str, String)> = standing
+            .map(|(name, value)| (name, value.to_owned()))
+            .collect();
+        owned.extend([
+            ("datadir", path(&paths.data())),
+            ("socket", path(&paths.socket())),
+            ("pid_file", path(&paths.tmp().join("mariadb.pid"))),
+            ("tmpdir", path(&paths.tmp())),
+            (flavour.word("slave_load_tmpdir"), path(&paths.tmp())),
+            // Files that SQL reads and writes: none but these, which go with the server.
+            ("secure_file_priv", path(&paths.tmp())),
+            ("init_file", path(&paths.init_file())),
+            ("bind_address", self.listen.ip().to_string()),
+            ("port", self.listen.port().to_string()),
+            ("server_id", self.server_id.to_string()),
+            (
+                "slow_query_log_file",
+                path(&EngineLog::SlowQuery.below(paths.root())),
+            ),
+            (
+                "general_log_file",
+                path(&EngineLog::General.below(paths.root())),
+            ),
+            ("ssl_ca", path(&tls.ca)),
+            ("ssl_cert", path(&tls.cert)),
+            ("ssl_key", path(&tls.key)),
+        ]);
+        if flavour == Flavour::Mysql {
+            // Beside those that `innodb_temp_data_file_path` has, for the same reason.
+            owned.push(("innodb_temp_tablespaces_dir", path(&paths.tmp())));
+        }
+        // InnoDB's log: 1 syncs it with each commit, 2 writes it, 0 does neither.
+        let (innodb_log, binary_log, doublewrite, replicates, pair) = match self.role {
+            MysqlRole::Writer {
+                doublewrite,
+                in_order,
+                replicates,
+                pair,
+            } => (
+                if in_order { "2" } else { "1" },
+                "1",
+                doublewrite,
+                replicates,
+                pair,
+            ),
+            MysqlRole::Reader => ("0", "0", false, false, Pair::Apart),
+        };
+        let reads = self.role == MysqlRole::Reader;
+        let follows = reads || replicates;
+        if let Some(collations) = &additions.collations {
+            owned.push(("character_sets_dir", path(collations)));
+        }
+        owned.extend(self.of_plugins(flavour, additions, follows));
+        owned.extend([
+            ("innodb_flush_log_at_trx_commit", innodb_log.to_owned()),
+            ("sync_binlog", binary_log.to_owned()),
+            ("innodb_doublewrite", on_off(doublewrite).to_owned()),
+            (
+                READ_ONLY,
+                on_off(follows || self.reads_only || self.is_frozen()).to_owned(),
+            ),
+            (
+                flavour.word("log_slave_updates"),
+                on_off(replicates).to_owned(),
+            ),
+            // Whose events they are is told by their GTIDs: they are all above what the reader has.
+            ("replicate_same_server_id", on_off(reads).to_owned()),
+        ]);
+        if follows {
+            owned.push((EVENT_SCHEDULER, String::from("OFF")));
+        }
+        owned.extend(in_step(flavour, pair));
+        if additions.in_step.is_none() {
+            // An answer stands for what is on the disk.
+            owned.push(("sync_relay_log", String::from("1")));
+        }
+        let owned = owned.into_iter();
+        owned
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect()
+    }
+
+    /// The settings of our plugins.
+    fn of_plugins(
+        &self,
+        flavour: Flavour,
+        additions: &Additions,
+        follows: bool,
+    ) -> Vec<(&'static str, String)> {
+        let mut owned = Vec::new();
+        if let Some(plugins) = &additions.plugins {
+            if plugins.limits {
+                // Users could uninstall it otherwise.
+                owned.push(("rds_limits", String::from("FORCE_PLUS_PERMANENT")));
+            }
+            owned.extend([
+                ("plugin_dir", plugins.folder.to_string_lossy().into_owned()),
+                (
+                    LOADED,
+                    [standing::loaded(flavour), &plugins.files()].concat(),
+                ),
+            ]);
+        }
+        if let Some(desk) = self
+            .token_desk
+            .as_ref()
+            .filter(|_| additions.plugins.is_some())
+        {
+            let desk = format!("{} {}", desk.port, desk.member);
+            owned.push(("loose_awsauthenticationplugin_desk", desk));
+        }
+        if let Some(aurora) = &self.aurora {
+            owned.extend([
+                ("loose_aurora_server_id", aurora.instance.clone()),
+                ("loose_aurora_version", aurora.version.clone()),
+                ("loose_aurora_members", aurora.members.clone()),
+                ("loose_aurora_reads", on_off(follows).to_owned()),
+            ]);
+        }
+        owned
+    }
+}
+
+/// The settings of a server's part in a pair.
+fn in_step(flavour: Flavour, pair: Pair) -> Vec<(&'static str, String)> {
+    let answers = matches!(pair, Pair::Answers | Pair::Returns);
+    let mut settings = vec![
+        (
+            flavour.word("rpl_semi_sync_master_enabled"),
+            on_off(pair == Pair::Waits),
+        ),
+        (flavour.word("rpl_semi_sync_slave_enabled"), on_off(answers)),
+    ];
+    if pair == Pair::Returns && flavour == Flavour::Mariadb {
+        settings.push(("loose_init_rpl_role", "SLAVE"));
+    }
+    let settings = settings.into_iter();
+    settings
+        .map(|(name, value)| (name, value.to_owned()))
+        .collect()
+}
+
+fn on_off(on: bool) -> &'static str {
+    if on { "ON" } else { "OFF" }
+}
+
+/// Names stand in the file and in statements without quotes.
+fn check_name(name: &str) -> Result<(), EngineError> {
+    if name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
+        return Ok(());
+    }
+    Err(EngineError::Parameter {
+        parameter: name.to_owned(),
+        why: String::from("names are letters, digits and `_`"),
+    })
+}
+
+/// A value in quotes. The server takes backslashes for escapes and ends a value at a quote.
+fn quote(name: &str, value: &str) -> Result<String, EngineError> {
+    let bad = |c: char| c.is_control() || matches!(c, '"' | '\\');
+    if value.contains(bad) {
+        return Err(EngineError::Parameter {
+            parameter: name.to_owned(),
+            why: String::from("it has a quote, a backslash or a control character in it"),
+        });
+    }
+    Ok(format!("\"{value}\""))
+}
+
+#[cfg(test)]
+#[path = "config_tests.rs"]
+mod tests;

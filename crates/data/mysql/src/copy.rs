@@ -1,0 +1,220 @@
+//! A copy of a running server's data, as a crash at one moment would leave it: which way it is made.
+//!
+//! The engines' own means copy while clients work (`backup_tool`, `clone`), and take some seconds however small the data is.
+//! Pausing the server (`still`) needs nothing of the engine, and lasts as long as the copy.
+
+use std::io::{self, Read};
+use std::path::Path;
+use std::{fmt, fs};
+
+use quorate_engines::{EngineError, blocking};
+
+use crate::binlog::{first_for_recovery, log_files};
+use crate::config::MysqlConfig;
+use crate::flavour::Flavour;
+use crate::running::RunningMysql;
+use crate::server::{MysqlHost, MysqlServer};
+
+/// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL has most of it.
+const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
+
+/// Where a copy goes: a server that may be started on it, with the configuration and administrator's password for that.
+#[derive(Debug)]
+pub struct CopyPlace {
+    /// Its folder lies within that of the server that is copied, and has no data yet.
+    pub server: MysqlServer,
+    /// No event may run by it.
+    pub config: MysqlConfig,
+    /// As for [`MysqlServer::launch`].
+    pub admin_password: String,
+    /// Whether the copy keeps all of the server's binary log. A follower may come to lead, and then hands that on.
+    pub keeps_log: bool,
+}
+
+/// When a server is paused for its copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pausing {
+    /// Where the pause is brief, or the engine has no other way.
+    IfNeeded,
+    /// In any case: the other way has failed.
+    Always,
+}
+
+/// Why clients had to wait for a large copy. Shown as a sentence for users.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wait {
+    /// The server was paused, for this reason.
+    Paused(&'static str),
+    /// MySQL's tables outside InnoDB were locked.
+    ForOtherEngines,
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Wait::Paused(why) => write!(
+                f,
+                "The DB instance was paused while its data was copied: {why}"
+            ),
+            Wait::ForOtherEngines => {
+                f.write_str("Writes to tables outside InnoDB had to wait while the data was copied")
+            }
+        }
+    }
+}
+
+impl RunningMysql {
+    /// Copies the data. Answers why clients had to wait for all of a large copy, where they had to.
+    ///
+    /// # Errors
+    /// [`EngineError::NotRunning`], [`EngineError::Io`], [`EngineError::Tool`], [`EngineError::Mysql`].
+    pub async fn copy(&self, to: CopyPlace, pausing: Pausing) -> Result<Option<Wait>, EngineError> {
+        let (data, keeps_log) = (to.server.paths().data(), to.keeps_log);
+        let wait = self.copy_with_log(to, pausing).await?;
+        if !keeps_log {
+            let dropped = blocking(move || drop_old_log(&data)).await;
+            dropped.map_err(EngineError::io("remove a copy's old log"))?;
+        }
+        Ok(wait)
+    }
+
+    async fn copy_with_log(
+        &self,
+        to: CopyPlace,
+        pausing: Pausing,
+    ) -> Result<Option<Wait>, EngineError> {
+        let why = match pausing {
+            _ if self.is_small()? => None,
+            Pausing::Always => Some("copying it while it works has failed"),
+            Pausing::IfNeeded => match self.lacks_for_hot_copy(to.server.host()).await? {
+                None if self.flavour() == Flavour::Mysql => return self.copy_by_plugin(to).await,
+                None => return self.copy_by_tool(&to.server).await.map(|()| None),
+                lacks => lacks,
+            },
+        };
+        self.copy_still(&to.server.paths().data()).await?;
+        Ok(why.map(Wait::Paused))
+    }
+
+    /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, given its tool. MySQL's plugin only writes into a folder.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn streams_copy(&self) -> Result<bool, EngineError> {
+        Ok(self.flavour() == Flavour::Mariadb && !self.is_small()?)
+    }
+
+    /// Why the server cannot be copied while it works; none when it can.
+    pub(crate) async fn lacks_for_hot_copy(
+        &self,
+        host: &MysqlHost,
+    ) -> Result<Option<&'static str>, EngineError> {
+        Ok(match self.flavour() {
+            Flavour::Mariadb if host.install.lacks_backup_tool() => {
+                Some("mariadb-backup is not installed beside the server")
+            }
+            Flavour::Mysql if !self.has_clone_plugin().await? => {
+                Some("the server lacks the clone plugin")
+            }
+            _ => None,
+        })
+    }
+
+    fn is_small(&self) -> Result<bool, EngineError> {
+        Ok(self.paths().data_bytes()? <= BRIEF_PAUSE_BYTES_MAX)
+    }
+}
+
+/// Gives a copy the binary log up to `bytes` of the file `last`. Blocks.
+///
+/// The files before it never change, so both folders share them.
+pub(crate) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Result<()> {
+    let mut part = fs::File::open(from.join(last))?.take(bytes);
+    if io::copy(&mut part, &mut fs::File::create(to.join(last))?)? != bytes {
+        return Err(io::Error::other(format!(
+            "{last} is shorter than the copy's position in it"
+        )));
+    }
+    let mut index = format!("./{last}\n");
+    let files = log_files(from)?;
+    for name in files.iter().rev().skip_while(|name| *name != last).skip(1) {
+        match fs::hard_link(from.join(name), to.join(name)) {
+            // The server has just removed it for its age, with all before it.
+            Err(e) if e.kind() == io::ErrorKind::NotFound => break,
+            linked => linked?,
+        }
+        index.insert_str(0, &format!("./{name}\n"));
+    }
+    fs::write(to.join("binlog.index"), index)
+}
+
+/// Removes the files of a copy's binary log that its server does not need to start. Blocks.
+pub(crate) fn drop_old_log(data: &Path) -> io::Result<()> {
+    let files = log_files(data)?;
+    let Some(last) = files.last() else {
+        return Ok(());
+    };
+    let first = first_for_recovery(&data.join(last))?.unwrap_or_else(|| last.clone());
+    let (old, kept) = files.split_at(files.iter().position(|file| *file == first).unwrap_or(0));
+    old.iter()
+        .try_for_each(|name| fs::remove_file(data.join(name)))?;
+    let index: String = kept.iter().map(|name| format!("./{name}\n")).collect();
+    fs::write(data.join("binlog.index"), index)
+}
+
+/// Removes some of the files at the top of a folder.
+pub(crate) fn remove_files(folder: &Path, goes: impl Fn(&Path) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() && goes(&entry.path()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a file of a data folder belongs to the binary log.
+pub(crate) fn is_log(data: &Path, file: &Path) -> bool {
+    let name = file.strip_prefix(data).ok().and_then(Path::to_str);
+    name.is_some_and(|name| name.starts_with("binlog."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::binlog::{MAGIC, MARIADB_CHECKPOINT, event};
+
+    #[test]
+    fn a_copy_keeps_the_log_that_its_recovery_reads() {
+        let checkpoint = event(MARIADB_CHECKPOINT, 0, 0, b"\x08\0\0\0binlog.2");
+        for (events, kept) in [
+            (&[][..], &["binlog.3"][..]),
+            (&checkpoint, &["binlog.2", "binlog.3"]),
+        ] {
+            let data = tempfile::tempdir().unwrap();
+            let at = |name| data.path().join(name);
+            fs::write(at("binlog.index"), "./binlog.1\n./binlog.2\n./binlog.3\n").unwrap();
+            for name in ["binlog.1", "binlog.2", "binlog.3"] {
+                fs::write(at(name), [&MAGIC[..], events].concat()).unwrap();
+            }
+            drop_old_log(data.path()).unwrap();
+            assert_eq!(log_files(data.path()).unwrap(), kept);
+            assert_eq!(fs::read_dir(data.path()).unwrap().count(), kept.len() + 1);
+        }
+    }
+
+    #[test]
+    fn a_copy_gets_the_log_up_to_its_position() {
+        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let index = "./binlog.1\n./binlog.2\n./binlog.3\n./binlog.4\n";
+        fs::write(from.path().join("binlog.index"), index).unwrap();
+        for name in ["binlog.2", "binlog.3", "binlog.4"] {
+            fs::write(from.path().join(name), "events").unwrap();
+        }
+        add_log(from.path(), to.path(), "binlog.3", 2).unwrap();
+        let read = |name| fs::read_to_string(to.path().join(name)).unwrap();
+        assert_eq!(log_files(to.path()).unwrap(), ["binlog.2", "binlog.3"]);
+        assert_eq!([read("binlog.2"), read("binlog.3")], ["events", "ev"]);
+        assert!(add_log(from.path(), to.path(), "binlog.4", 7).is_err());
+    }
+}

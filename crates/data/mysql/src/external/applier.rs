@@ -1,0 +1,217 @@
+//! The task that follows a source, in a session with the master user's privileges.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, OptsBuilder, Row};
+use quorate_base::UnixMillis;
+use quorate_engines::EngineError;
+use tokio::task::JoinHandle;
+
+use super::halt::Halt;
+use super::orders::{Order, commit_if, halted, note, quoted, reached};
+use super::source::SourceLog;
+use super::translate::{Step, Translator};
+use crate::accounts::master_privileges;
+use crate::flavour::Flavour;
+use crate::running::RunningMysql;
+use crate::standby::{NO_SUCH_TABLE, briefly};
+use crate::writes::UNLOGGED;
+
+const DOING: &str = "follow an external source";
+/// A source may send any statement, so it does not get the administrator's session.
+const APPLIER_USER: &str = "rdsapplier";
+/// The least time between two attempts at one order.
+const RETRY_AFTER: Duration = Duration::from_secs(3);
+/// How often a transaction that waits for its delay looks for another order.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// One attempt at an order. It ends when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Applying {
+    turn: u64,
+    since: Instant,
+    /// None once its end is noted.
+    task: Option<JoinHandle<Result<Infallible, Halt>>>,
+}
+
+impl Drop for Applying {
+    fn drop(&mut self) {
+        if let Some(task) = &self.task {
+            task.abort();
+        }
+    }
+}
+
+/// Has a server that leads follow the source that its users have named, if any. `owner` names its instance or cluster for good.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`]. Troubles with the source are told to users instead.
+pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<(), EngineError> {
+    let mut applying = server.applying().lock().await;
+    if let Some(last) = applying.as_mut() {
+        let ended = last.task.take_if(|task| task.is_finished());
+        if last.task.is_some() {
+            return Ok(());
+        }
+        if let Some(ended) = ended {
+            // The client library panics at some events that are cut short.
+            let Err(halt) = ended.await.unwrap_or_else(|e| Err(Halt::damaged(e)));
+            if let Some(tell) = halted(&halt, last.turn) {
+                briefly(server.run(DOING, &tell)).await?;
+            }
+        }
+    }
+    let rows = match server.ask(DOING, &Order::question()).await {
+        // Somebody has dropped the tables, and the order with them.
+        Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => return Ok(()),
+        rows => rows?,
+    };
+    let Some(Order { turn, .. }) = Order::of(&rows) else {
+        return Ok(());
+    };
+    if applying
+        .as_ref()
+        .is_some_and(|last| last.turn == turn && last.since.elapsed() < RETRY_AFTER)
+    {
+        return Ok(());
+    }
+    let applier = Applier {
+        account: make_account(server).await?,
+        flavour: server.flavour(),
+        server_id: server.config().await.server_id,
+        owner: owner.to_owned(),
+        turn,
+    };
+    let task = Some(tokio::spawn(applier.follow()));
+    *applying = Some(Applying {
+        turn,
+        since: Instant::now(),
+        task,
+    });
+    Ok(())
+}
+
+/// The account is this server's alone, comes in over the Unix socket, and has a new password for each attempt.
+async fn make_account(server: &RunningMysql) -> Result<OptsBuilder, EngineError> {
+    let password = hex::encode(rand::random::<[u8; 16]>());
+    let replays = match server.flavour() {
+        Flavour::Mariadb => "BINLOG REPLAY",
+        Flavour::Mysql => "REPLICATION_APPLIER",
+    };
+    let (account, privileges) = (
+        format!("{APPLIER_USER}@localhost"),
+        master_privileges(server).await?,
+    );
+    let statements = [
+        UNLOGGED,
+        &format!("CREATE USER IF NOT EXISTS {account} IDENTIFIED BY '{password}'"),
+        &format!("ALTER USER {account} IDENTIFIED BY '{password}'"),
+        &format!("GRANT {privileges}, {replays} ON *.* TO {account} WITH GRANT OPTION"),
+    ];
+    server.ask_apart(DOING, &statements).await?;
+    Ok(OptsBuilder::default()
+        .socket(Some(server.paths().socket().to_string_lossy()))
+        .user(Some(APPLIER_USER))
+        .pass(Some(password))
+        .client_found_rows(true))
+}
+
+struct Applier {
+    account: OptsBuilder,
+    flavour: Flavour,
+    server_id: u32,
+    owner: String,
+    turn: u64,
+}
+
+impl Applier {
+    async fn follow(self) -> Result<Infallible, Halt> {
+        let mut session = Conn::new(self.account.clone()).await?;
+        let order = self.take_order(&mut session).await?;
+        let packet: Option<usize> = session.query_first("SELECT @@max_allowed_packet").await?;
+        let mut log = SourceLog::open(&order, self.flavour, self.server_id).await?;
+        let mut event = log.next().await?;
+        order
+            .commit(&mut session, "state = 'running', errno = 0, error = NULL")
+            .await?;
+        let mut translator = Translator::new(self.flavour, order.place.clone(), order.skips);
+        let mut is_in_doubt = false;
+        loop {
+            let logged = u64::from(event.header().timestamp());
+            let age_s = || (UnixMillis::now().0 / 1_000).saturating_sub(logged);
+            for step in translator.take(&event)? {
+                match step {
+                    Step::Begin => {
+                        while age_s() < order.delay_s {
+                            order
+                                .commit(&mut session, &format!("behind = {}", age_s()))
+                                .await?;
+                            tokio::time::sleep(LOOK_EVERY).await;
+                        }
+                    }
+                    Step::Run(sql) if packet.is_some_and(|most| sql.len() + 1 >= most) => {
+                        return Err(Halt::too_large());
+                    }
+                    Step::Run(sql) => session.query_drop(sql).await?,
+                    Step::Doubt(sql) => {
+                        order
+                            .commit(&mut session, &format!("in_doubt = {}", note(&sql)))
+                            .await?;
+                        is_in_doubt = true;
+                    }
+                    Step::Commit => {
+                        let changes =
+                            reached(&translator.place, age_s()) + ", skip_one = 0, in_doubt = NULL";
+                        if std::mem::take(&mut is_in_doubt) {
+                            // The statement has happened, even if a user has stopped replication meanwhile.
+                            session.query_drop("COMMIT").await?;
+                            commit_if(&mut session, &changes, "in_doubt IS NOT NULL").await?;
+                        } else {
+                            order.commit(&mut session, &changes).await?;
+                        }
+                    }
+                    // A server logs nothing for an update that changes nothing.
+                    Step::Idle => {
+                        order
+                            .commit(&mut session, &reached(&translator.place, 0))
+                            .await?
+                    }
+                }
+            }
+            event = log.next().await?;
+        }
+    }
+
+    /// Reads the order once the session of an earlier attempt has ended: its last commit may still be under way.
+    async fn take_order(&self, session: &mut Conn) -> Result<Order, Halt> {
+        let alone: Option<Option<bool>> = session
+            .query_first("SELECT GET_LOCK('rds_external_source', 60)")
+            .await?;
+        let rows: Vec<Row> = session.query(Order::question()).await?;
+        let order =
+            Order::of(&rows).filter(|order| alone == Some(Some(true)) && order.turn == self.turn);
+        let order = order.ok_or(Halt::Ordered)?;
+        if order
+            .owner
+            .as_ref()
+            .is_some_and(|owner| *owner != self.owner)
+        {
+            // A restore to the second before a mistake must not fetch that mistake again.
+            let why = "This is a copy of the database that followed the source. CALL mysql.rds_start_replication to continue from here";
+            return Err(Halt::Lasting(0, why.to_owned()));
+        }
+        if let Some(sql) = &order.in_doubt {
+            return Err(Halt::fatal(format!(
+                "A statement was interrupted. If it took effect, CALL mysql.rds_skip_repl_error; \
+                 otherwise CALL mysql.rds_start_replication. It began: {sql}"
+            )));
+        }
+        session.query_drop("SET autocommit = 0").await?;
+        order
+            .commit(session, &format!("owner = {}", quoted(&self.owner)))
+            .await?;
+        Ok(order)
+    }
+}

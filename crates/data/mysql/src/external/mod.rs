@@ -1,0 +1,22 @@
+//! Following a server outside Quorate, so that people can move in (`docs/design/external-sources.md`).
+//!
+//! The node reads the source's binary log and has its own server run it, as a client would.
+//!
+//! Invariants
+//! - The source's transactions become this server's own: standbys, replicas and backups know nothing of the source.
+//! - A transaction and the place after it are committed together. Where a statement commits by itself, a mark says so before.
+
+mod applier;
+mod halt;
+mod orders;
+mod place;
+mod procedures;
+mod source;
+mod statement;
+mod translate;
+
+pub(crate) use applier::Applying;
+pub use applier::keep_external_source;
+pub(crate) use orders::TABLES;
+pub(crate) use procedures::procedures;
+pub(crate) use statement::Fields;

@@ -1,0 +1,128 @@
+//! The tables by which users say what is followed, and the node says how far it is. Standbys get them as any table.
+//!
+//! Each order of a user raises `turn`. The node writes on condition of the turn that it began with.
+
+use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, Row};
+
+use super::halt::Halt;
+use super::place::Place;
+use crate::follow::text;
+
+/// Apart from the progress, so that the password is not logged again with each transaction.
+pub(super) const SOURCE: &str = "mysql.rds_external_source";
+pub(super) const PROGRESS: &str = "mysql.rds_external_progress";
+
+/// What makes the tables.
+pub(crate) const TABLES: [&str; 3] = [
+    "CREATE TABLE IF NOT EXISTS mysql.rds_external_source (id INT NOT NULL PRIMARY KEY, host VARCHAR(255) NOT NULL, \
+     port INT NOT NULL, user TEXT NOT NULL, password TEXT NOT NULL, tls BOOL NOT NULL, delay INT NOT NULL) \
+     ENGINE = InnoDB DEFAULT CHARSET = utf8mb4",
+    "CREATE TABLE IF NOT EXISTS mysql.rds_external_progress (id INT NOT NULL PRIMARY KEY, turn BIGINT NOT NULL DEFAULT 0, \
+     state ENUM('stopped', 'starting', 'connecting', 'running') NOT NULL DEFAULT 'stopped', owner VARCHAR(100), \
+     file VARCHAR(512), position BIGINT UNSIGNED, by_gtid BOOL NOT NULL DEFAULT 0, gtids TEXT, \
+     skip_one BOOL NOT NULL DEFAULT 0, in_doubt TEXT, behind BIGINT, errno INT NOT NULL DEFAULT 0, error TEXT) \
+     ENGINE = InnoDB DEFAULT CHARSET = utf8mb4",
+    "INSERT IGNORE INTO mysql.rds_external_progress (id) VALUES (1)",
+];
+
+/// How much of an error or a statement is kept.
+const NOTE_CHARS_MAX: usize = 1_000;
+
+/// What a user has asked for, and how far that is.
+pub(super) struct Order {
+    pub(super) turn: u64,
+    pub(super) host: String,
+    pub(super) port: u16,
+    pub(super) user: String,
+    pub(super) password: String,
+    pub(super) tls: bool,
+    pub(super) delay_s: u64,
+    /// The instance or cluster that took the order. Copies of its data have the tables, too.
+    pub(super) owner: Option<String>,
+    pub(super) place: Place,
+    /// Whether the next transaction is passed over.
+    pub(super) skips: bool,
+    /// The statement that was begun, and of which nobody has noted the end.
+    pub(super) in_doubt: Option<String>,
+}
+
+impl Order {
+    /// The question that has a row while a source is to be followed.
+    pub(super) fn question() -> String {
+        format!("SELECT * FROM {SOURCE} JOIN {PROGRESS} USING (id) WHERE state <> 'stopped'")
+    }
+
+    pub(super) fn of(rows: &[Row]) -> Option<Order> {
+        let get = |name| text(rows, name);
+        let number = |name| get(name).and_then(|value| value.parse::<u64>().ok());
+        let is = |name| number(name).is_some_and(|value| value != 0);
+        Some(Order {
+            turn: number("turn")?,
+            host: get("host")?,
+            port: u16::try_from(number("port")?).ok()?,
+            user: get("user")?,
+            password: get("password")?,
+            tls: is("tls"),
+            delay_s: number("delay")?,
+            owner: get("owner"),
+            place: Place {
+                file: get("file").unwrap_or_default(),
+                position: number("position").unwrap_or_default(),
+                gtids: is("by_gtid").then(|| get("gtids").unwrap_or_default()),
+            },
+            skips: is("skip_one"),
+            in_doubt: get("in_doubt"),
+        })
+    }
+
+    /// Commits changes to the progress, with whatever the session has written, unless another order has come.
+    pub(super) async fn commit(&self, session: &mut Conn, changes: &str) -> Result<(), Halt> {
+        commit_if(session, changes, &format!("turn = {}", self.turn)).await
+    }
+}
+
+pub(super) async fn commit_if(
+    session: &mut Conn,
+    changes: &str,
+    condition: &str,
+) -> Result<(), Halt> {
+    // Restores to a moment go by the times in the log: this one is the server's own.
+    session.query_drop("SET timestamp = DEFAULT").await?;
+    session
+        .query_drop(format!("UPDATE {PROGRESS} SET {changes} WHERE {condition}"))
+        .await?;
+    if session.affected_rows() == 0 {
+        return Err(Halt::Ordered);
+    }
+    Ok(session.query_drop("COMMIT").await?)
+}
+
+/// The changes that note a place.
+pub(super) fn reached(place: &Place, behind_s: u64) -> String {
+    let gtids = place.gtids.as_deref().map_or(String::from("gtids"), quoted);
+    let (file, position) = (quoted(&place.file), place.position);
+    format!("file = {file}, position = {position}, gtids = {gtids}, behind = {behind_s}")
+}
+
+/// The statement that tells users why a source is not followed.
+pub(super) fn halted(halt: &Halt, turn: u64) -> Option<String> {
+    let (state, errno, why) = match halt {
+        Halt::Ordered => return None,
+        Halt::Passing(errno, why) => ("connecting", errno, why),
+        Halt::Lasting(errno, why) => ("stopped", errno, why),
+    };
+    Some(format!(
+        "UPDATE {PROGRESS} SET state = '{state}', behind = NULL, errno = {errno}, error = {} WHERE turn = {turn}",
+        note(why)
+    ))
+}
+
+pub(super) fn note(text: &str) -> String {
+    quoted(&text.chars().take(NOTE_CHARS_MAX).collect::<String>())
+}
+
+/// Text that stays text, whichever character set and mode the source's statements have left in the session.
+pub(super) fn quoted(text: &str) -> String {
+    format!("_utf8mb4 X'{}'", hex::encode(text))
+}

@@ -1,0 +1,98 @@
+//! The connection to a source, over which its log comes.
+
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use mysql_async::binlog::events::Event;
+use mysql_async::prelude::Queryable;
+use mysql_async::{BinlogStream, BinlogStreamRequest, Conn, OptsBuilder, Sid, SslOpts};
+use tokio::time::timeout;
+
+use super::halt::Halt;
+use super::orders::{Order, quoted};
+use crate::flavour::Flavour;
+use crate::gtid_set::GtidSet;
+
+const CONNECT_MAX: Duration = Duration::from_secs(10);
+/// The engines' own default.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// The most that the engines send at once.
+const EVENT_BYTES_MAX: usize = 1 << 30;
+/// An idle source speaks twice a second, and a MariaDB sends its own kind of GTIDs.
+const WISHES: &str = "SET @master_heartbeat_period = 500000000, @source_heartbeat_period = 500000000, \
+    @mariadb_slave_capability = 4";
+
+pub(super) struct SourceLog(BinlogStream);
+
+impl SourceLog {
+    /// Asks for the log from the order's place on, as the follower with this number.
+    pub(super) async fn open(
+        order: &Order,
+        flavour: Flavour,
+        follower: u32,
+    ) -> Result<SourceLog, Halt> {
+        let opened = timeout(CONNECT_MAX, ask(order, flavour, follower)).await;
+        opened.map_err(Halt::unreachable)?.map(SourceLog)
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Event, Halt> {
+        let next = timeout(SILENCE_MAX, self.0.next())
+            .await
+            .map_err(Halt::unreachable)?;
+        let next = next.ok_or_else(|| Halt::unreachable("it has closed the connection"))?;
+        next.map_err(Halt::of_source)
+    }
+}
+
+async fn ask(order: &Order, flavour: Flavour, follower: u32) -> Result<BinlogStream, Halt> {
+    // As at AWS, the connection is encrypted and the certificate is not checked: the procedures take no authority.
+    let tls = SslOpts::default()
+        .with_danger_accept_invalid_certs(true)
+        .with_danger_skip_domain_validation(true);
+    let options = OptsBuilder::default()
+        .ip_or_hostname(&order.host)
+        .tcp_port(order.port)
+        .user(Some(&order.user))
+        .pass(Some(&order.password))
+        .prefer_socket(false)
+        .max_allowed_packet(Some(EVENT_BYTES_MAX))
+        .ssl_opts(order.tls.then_some(tls));
+    let mut source = Conn::new(options).await.map_err(Halt::of_source)?;
+    let told = source
+        .query_first("SELECT VERSION(), @@GLOBAL.server_id")
+        .await;
+    let (version, id): (String, u32) = told.map_err(Halt::of_source)?.unwrap_or_default();
+    if id == follower {
+        return Err(Halt::fatal("The source is this server itself"));
+    }
+    if version.contains("MariaDB") != (flavour == Flavour::Mariadb) {
+        return Err(Halt::fatal(format!(
+            "The source has version {version}, and MySQL and MariaDB cannot read each other's logs. Use an instance of \
+             the source's engine: add that engine with `quorate engine add`"
+        )));
+    }
+    source.query_drop(WISHES).await.map_err(Halt::of_source)?;
+    let (request, place) = (BinlogStreamRequest::new(follower), &order.place);
+    let request = match (&place.gtids, flavour) {
+        (None, _) => request
+            .with_filename(place.file.as_bytes())
+            .with_pos(place.position),
+        (Some(gtids), Flavour::Mariadb) => {
+            let from = format!("SET @slave_connect_state = {}", quoted(gtids));
+            source.query_drop(from).await.map_err(Halt::of_source)?;
+            request
+        }
+        (Some(gtids), Flavour::Mysql) => {
+            let gtids = GtidSet::parse(gtids).to_string();
+            let servers: Result<Vec<Sid<'_>>, _> =
+                gtids.split_terminator(',').map(str::parse).collect();
+            request
+                .with_gtid()
+                .with_gtid_set(servers.map_err(|e| Halt::fatal(e.to_string()))?)
+        }
+    };
+    source
+        .get_binlog_stream(request)
+        .await
+        .map_err(Halt::of_source)
+}

@@ -1,0 +1,223 @@
+//! What a statement of a source's log needs of its session, as SQL. Pure.
+//!
+//! The layouts are those of `Query_event`, `Intvar_event`, `Rand_event` and `User_var_event` in the engines' manuals. The client
+//! library reads MySQL's alone, and no microseconds.
+
+use mysql_async::binlog::events::QueryEvent;
+
+use super::orders::quoted;
+use crate::admin::identifier;
+use crate::flavour::Flavour;
+
+/// The bytes of an event that are still to be read.
+pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
+
+impl<'a> Fields<'a> {
+    pub(crate) fn bytes(&mut self, count: u64) -> Option<&'a [u8]> {
+        self.0.split_off(..usize::try_from(count).ok()?)
+    }
+
+    /// A number of up to eight bytes, the lowest first.
+    pub(crate) fn number(&mut self, bytes: u64) -> Option<u64> {
+        Some(big_endian(self.bytes(bytes)?.iter().rev()))
+    }
+
+    /// Bytes that follow their count.
+    pub(super) fn counted(&mut self, count_bytes: u64) -> Option<&'a [u8]> {
+        let count = self.number(count_bytes)?;
+        self.bytes(count)
+    }
+}
+
+fn big_endian<'a>(bytes: impl Iterator<Item = &'a u8>) -> u64 {
+    bytes.fold(0, |sum, byte| sum << 8 | u64::from(*byte))
+}
+
+/// Sets what the source's session had when it ran a statement. None when the event is cut short.
+pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> Option<String> {
+    // The log leaves these out where they have their defaults.
+    let mut set = vec![String::from(
+        "auto_increment_increment = 1, auto_increment_offset = 1, lc_time_names = 0",
+    )];
+    let (mut fields, mut micros) = (Fields(query.status_vars_raw()), 0);
+    while let Some(key) = fields.number(1) {
+        let mut numbers = |bytes, names: &[&str]| {
+            for name in names {
+                set.push(format!("{name} = {}", fields.number(bytes)?));
+            }
+            Some(())
+        };
+        match key {
+            0 => set.push(switches(fields.number(4)?, flavour)),
+            1 => numbers(8, &["sql_mode"])?,
+            3 => numbers(2, &["auto_increment_increment", "auto_increment_offset"])?,
+            4 => numbers(
+                2,
+                &[
+                    "character_set_client",
+                    "collation_connection",
+                    "collation_server",
+                ],
+            )?,
+            5 => set.push(format!(
+                "time_zone = {}",
+                quoted(&String::from_utf8_lossy(fields.counted(1)?))
+            )),
+            7 => numbers(2, &["lc_time_names"])?,
+            8 => numbers(2, &["collation_database"])?,
+            13 | 128 => micros = fields.number(3)?,
+            16 => numbers(1, &["explicit_defaults_for_timestamp"])?,
+            // The catalog, the tables of an update, the user, the databases, the number of a transaction.
+            6 => _ = fields.counted(1)?,
+            9 | 17 | 129 => _ = fields.bytes(8)?,
+            11 => _ = (fields.counted(1)?, fields.counted(1)?),
+            12 => pass_databases(&mut fields)?,
+            131 => set.push(collations(&mut fields)?),
+            // As in the servers, a key that is not known ends the list: newer ones come last.
+            _ => break,
+        }
+    }
+    // It keeps the temporary tables of sessions apart. MySQL lets only administrators set it, and logs rows by default.
+    if flavour == Flavour::Mariadb {
+        set.push(format!("pseudo_thread_id = {}", query.thread_id()));
+    }
+    let set = set.join(", ");
+    // The servers take the time as a float and cut it off: a quarter of a microsecond keeps the last digit.
+    Some(format!("SET {set}, timestamp = {second}.{micros:06}25"))
+}
+
+fn switches(bits: u64, flavour: Flavour) -> String {
+    let bit = |at: u32| bits >> at & 1;
+    let of_both = format!(
+        "sql_auto_is_null = {}, foreign_key_checks = {}",
+        bit(14),
+        1 - bit(26)
+    );
+    match flavour {
+        Flavour::Mysql => of_both,
+        Flavour::Mariadb => format!(
+            "{of_both}, check_constraint_checks = {}, explicit_defaults_for_timestamp = {}, sql_if_exists = {}",
+            1 - bit(15),
+            bit(24),
+            bit(28)
+        ),
+    }
+}
+
+fn pass_databases(fields: &mut Fields<'_>) -> Option<()> {
+    const TOO_MANY_TO_NAME: u64 = 254;
+    for _ in 0..fields.number(1)? % TOO_MANY_TO_NAME {
+        while fields.number(1)? != 0 {}
+    }
+    Some(())
+}
+
+/// The collations that a MariaDB from 11.2 on takes for character sets.
+fn collations(fields: &mut Fields<'_>) -> Option<String> {
+    let pairs = (0..fields.number(1)?)
+        .map(|_| Some(format!("{}={}", fields.number(2)?, fields.number(2)?)));
+    let pairs: Vec<String> = pairs.collect::<Option<_>>()?;
+    Some(format!("character_set_collations = '{}'", pairs.join(",")))
+}
+
+pub(super) fn insert_id(mut fields: Fields<'_>) -> Option<String> {
+    let name = if fields.number(1)? == 1 {
+        "last_insert_id"
+    } else {
+        "insert_id"
+    };
+    Some(format!("SET {name} = {}", fields.number(8)?))
+}
+
+pub(super) fn seeds(mut fields: Fields<'_>) -> Option<String> {
+    Some(format!(
+        "SET rand_seed1 = {}, rand_seed2 = {}",
+        fields.number(8)?,
+        fields.number(8)?
+    ))
+}
+
+/// The statements that give a user's variable its value.
+pub(super) fn variable(mut fields: Fields<'_>) -> Option<[String; 2]> {
+    let name = identifier(&String::from_utf8_lossy(fields.counted(4)?));
+    let mut names = String::from("SET character_set_client = utf8mb4");
+    if fields.number(1)? != 0 {
+        return Some([names, format!("SET @{name} = NULL")]);
+    }
+    let (kind, collation) = (fields.number(1)?, fields.number(4)?);
+    let mut value = Fields(fields.counted(4)?);
+    let is_unsigned = fields.number(1).is_some_and(|flags| flags & 1 != 0);
+    let value = match kind {
+        0 => {
+            names = format!("{names}, collation_connection = {collation}");
+            format!("CAST(X'{}' AS CHAR)", hex::encode(value.0))
+        }
+        1 => format!("{:e}", f64::from_bits(value.number(8)?)),
+        2 if is_unsigned => value.number(8)?.to_string(),
+        2 => value.number(8)?.cast_signed().to_string(),
+        4 => decimal(value)?,
+        _ => return None,
+    };
+    Some([names, format!("SET @{name} = {value}")])
+}
+
+/// Nine digits take four bytes, counted from the point outward. The first bit is the sign; a negative number is inverted.
+fn decimal(mut fields: Fields<'_>) -> Option<String> {
+    const BYTES_OF_DIGITS: [u64; 10] = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
+    let &[all, scale] = fields.bytes(2)? else {
+        return None;
+    };
+    let (whole, scale) = (usize::from(all.checked_sub(scale)?), usize::from(scale));
+    let (sign, mask) = if fields.0.first()? & 0x80 == 0 {
+        ("-", 0xff)
+    } else {
+        ("", 0)
+    };
+    let mut plain: Vec<u8> = fields.0.iter().map(|byte| byte ^ mask).collect();
+    plain[0] ^= 0x80;
+    let groups = [
+        vec![whole % 9],
+        vec![9; whole / 9 + scale / 9],
+        vec![scale % 9],
+    ]
+    .concat();
+    let (mut plain, mut digits) = (Fields(&plain), String::new());
+    for width in groups.into_iter().filter(|width| *width > 0) {
+        digits += &format!(
+            "{:0width$}",
+            big_endian(plain.bytes(BYTES_OF_DIGITS[width])?.iter())
+        );
+    }
+    let (whole, fraction) = digits.split_at_checked(whole)?;
+    Some(format!("{sign}0{whole}.{fraction}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn a_decimal_keeps_its_digits_and_its_sign() {
+        assert_eq!(decimal(Fields(&[4, 2, 0x80 | 12, 5])).unwrap(), "012.05");
+        assert_eq!(
+            decimal(Fields(&[4, 2, !(0x80 | 12), !5])).unwrap(),
+            "-012.05"
+        );
+        assert_eq!(
+            decimal(Fields(&[10, 0, 0x81, 0, 0, 0, 7])).unwrap(),
+            "01000000007."
+        );
+        assert_eq!(decimal(Fields(&[10, 0, 0x81])), None);
+    }
+
+    proptest! {
+        #[test]
+        fn rubbish_gives_one_statement_or_none(bytes in prop::collection::vec(prop_oneof![0..18_u8, any::<u8>()], 0..60)) {
+            let query = QueryEvent::new(&bytes[..], &b""[..]);
+            let made = [session(&query, 1, Flavour::Mariadb), decimal(Fields(&bytes))];
+            prop_assert!(made.iter().flatten().all(|sql| !sql.contains(';')));
+        }
+    }
+}

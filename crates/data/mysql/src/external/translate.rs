@@ -1,0 +1,358 @@
+//! Turns the events of a source's log into what a session runs. Pure.
+//!
+//! Rows go to the server as they came, in `BINLOG` statements: it applies them as a follower would, without running triggers.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use mysql_async::binlog::BinlogChecksumAlg::BINLOG_CHECKSUM_ALG_CRC32 as CRC32;
+use mysql_async::binlog::events::{Event, QueryEvent};
+
+use super::halt::Halt;
+use super::place::{Gtid, Place};
+use super::statement::{self, Fields};
+use crate::admin::identifier;
+use crate::flavour::Flavour;
+
+/// Kinds of events. Those from 160 on are MariaDB's.
+mod kind {
+    pub(super) const QUERY: u8 = 2;
+    pub(super) const ROTATE: u8 = 4;
+    pub(super) const INTVAR: u8 = 5;
+    pub(super) const RAND: u8 = 13;
+    pub(super) const USER_VAR: u8 = 14;
+    pub(super) const FORMAT: u8 = 15;
+    pub(super) const XID: u8 = 16;
+    pub(super) const TABLE_MAP: u8 = 19;
+    pub(super) const HEARTBEAT: u8 = 27;
+    pub(super) const GTID: u8 = 33;
+    pub(super) const ANONYMOUS_GTID: u8 = 34;
+    pub(super) const XA_PREPARE: u8 = 38;
+    pub(super) const TAGGED_GTID: u8 = 42;
+    pub(super) const MARIADB_GTID: u8 = 162;
+    pub(super) const COMPRESSED_QUERY: u8 = 165;
+    pub(super) const ROWS: [u8; 7] = [23, 24, 25, 30, 31, 32, 39];
+    /// Notes of the log about itself, and the wrapping of a compressed transaction, which the client library opens.
+    pub(super) const NOTES: [u8; 11] = [3, 28, 29, 35, 36, 37, 40, 160, 161, 163, 164];
+}
+
+const HEADER_BYTES: usize = 19;
+const TABLE_ID_BYTES: usize = 6;
+/// Flags: of rows, of any event, of MariaDB's GTIDs.
+const ENDS_STATEMENT: u8 = 1;
+const NEEDS_NO_DATABASE: u16 = 8;
+const STANDS_ALONE: u64 = 1;
+/// The rows of a statement go in parts of about this size, far below any `max_allowed_packet` in use.
+const ROWS_BYTES_MAX: usize = 256 << 10;
+/// How RDS's statements about its own tables begin.
+const HOUSEKEEPING: [&str; 3] = [
+    "INSERT INTO mysql.rds_",
+    "DELETE FROM mysql.rds_",
+    "UPDATE mysql.rds_",
+];
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    /// A transaction begins.
+    Begin,
+    Run(Vec<u8>),
+    /// A statement with these first words comes next, and commits by itself.
+    Doubt(String),
+    /// The transaction is whole, and the place is behind it.
+    Commit,
+    /// The source has sent all that it has.
+    Idle,
+}
+
+pub(super) struct Translator {
+    flavour: Flavour,
+    /// Behind the last whole transaction.
+    pub(super) place: Place,
+    /// Behind the last event that said where it ends.
+    read_to: u64,
+    gtid: Option<Gtid>,
+    is_begun: bool,
+    /// Whether the transaction goes on until an event ends it. Otherwise it is one statement.
+    is_open: bool,
+    skips: bool,
+    /// The tables of the present statement, and the ids of those that are left out.
+    tables: Vec<u8>,
+    left_out: Vec<u64>,
+    rows: Vec<u8>,
+    last_rows_at: usize,
+    steps: Vec<Step>,
+}
+
+impl Translator {
+    /// Reads from `place` on. With `skips` it passes over the first transaction.
+    pub(super) fn new(flavour: Flavour, place: Place, skips: bool) -> Translator {
+        Translator {
+            flavour,
+            read_to: place.position,
+            place,
+            gtid: None,
+            is_begun: false,
+            is_open: false,
+            skips,
+            tables: Vec::new(),
+            left_out: Vec::new(),
+            rows: Vec::new(),
+            last_rows_at: 0,
+            steps: Vec::new(),
+        }
+    }
+
+    pub(super) fn take(&mut self, event: &Event) -> Result<Vec<Step>, Halt> {
+        check_sum(event)?;
+        let (header, fields) = (event.header(), Fields(event.data()));
+        if header.log_pos() != 0 {
+            self.read_to = header.log_pos().into();
+        }
+        match header.event_type_raw() {
+            kind::HEARTBEAT => self.steps.extend((!self.is_begun).then_some(Step::Idle)),
+            kind::ROTATE => whole(self.rotate(event))?,
+            kind::FORMAT => self.describe(event),
+            kind::TAGGED_GTID if self.place.gtids.is_some() => {
+                return Err(unsupported("GTIDs with tags"));
+            }
+            kind::GTID | kind::ANONYMOUS_GTID | kind::TAGGED_GTID | kind::MARIADB_GTID => {
+                whole(self.begin(event))?
+            }
+            kind::QUERY => self.query(event)?,
+            kind::XID => self.commit(),
+            kind::XA_PREPARE if self.skips => self.commit(),
+            kind::COMPRESSED_QUERY if self.skips && !self.is_open => self.commit(),
+            other if self.skips || kind::NOTES.contains(&other) => {}
+            kind::INTVAR => self.run(whole(statement::insert_id(fields))?),
+            kind::RAND => self.run(whole(statement::seeds(fields))?),
+            kind::USER_VAR => whole(statement::variable(fields))?
+                .into_iter()
+                .for_each(|sql| self.run(sql)),
+            kind::TABLE_MAP => whole(self.map_table(event))?,
+            other if kind::ROWS.contains(&other) => whole(self.add_rows(event))?,
+            other => {
+                return Err(unsupported(&format!(
+                    "events of type {other} (set binlog_format to ROW there, and log_bin_compress to OFF)"
+                )));
+            }
+        }
+        Ok(std::mem::take(&mut self.steps))
+    }
+
+    fn run(&mut self, sql: impl Into<Vec<u8>>) {
+        self.steps.push(Step::Run(sql.into()));
+    }
+
+    fn rotate(&mut self, event: &Event) -> Option<()> {
+        let mut fields = Fields(event.data());
+        self.place.position = fields.number(8)?;
+        // The first one comes before the log has said whether events have checksums.
+        let sent = encode(event, &[]);
+        let (body, sum) = sent.split_last_chunk::<4>()?;
+        if crc32fast::hash(body).to_le_bytes() == *sum {
+            fields.0 = fields.0.split_last_chunk::<4>()?.0;
+        }
+        self.place.file = String::from_utf8_lossy(fields.0).into_owned();
+        Some(())
+    }
+
+    /// Tells the server the layout of the events that follow, and that they have no checksums.
+    fn describe(&mut self, event: &Event) {
+        // A source that crashed may have left a part of a transaction at the end of a file.
+        self.run("ROLLBACK");
+        self.forget_transaction();
+        self.run(binlog(&encode(event, &[0; 5])));
+        if self.flavour == Flavour::Mysql {
+            self.run("SET gtid_next = 'AUTOMATIC'");
+        }
+    }
+
+    fn begin(&mut self, event: &Event) -> Option<()> {
+        let mut fields = Fields(event.data());
+        match event.header().event_type_raw() {
+            kind::MARIADB_GTID => {
+                let (number, domain) = (fields.number(8)?, fields.number(4)?.try_into().ok()?);
+                let server = event.header().server_id();
+                self.gtid = Some(Gtid::Mariadb {
+                    domain,
+                    server,
+                    number,
+                });
+                self.is_open = fields.number(1)? & STANDS_ALONE == 0;
+            }
+            kind::GTID => {
+                let server = fields.bytes(17)?[1..].try_into().ok()?;
+                self.gtid = Some(Gtid::Mysql {
+                    server,
+                    number: fields.number(8)?,
+                });
+            }
+            _ => {}
+        }
+        self.is_begun = true;
+        self.steps.push(Step::Begin);
+        Some(())
+    }
+
+    fn commit(&mut self) {
+        self.send_rows();
+        self.place.position = self.read_to;
+        if let Some(gtid) = &self.gtid {
+            self.place.pass(gtid);
+        }
+        self.forget_transaction();
+        self.skips = false;
+        self.steps.push(Step::Commit);
+    }
+
+    fn forget_transaction(&mut self) {
+        (self.gtid, self.is_begun, self.is_open) = (None, false, false);
+        self.rows.clear();
+        self.tables.clear();
+        self.left_out.clear();
+    }
+
+    fn query(&mut self, event: &Event) -> Result<(), Halt> {
+        let query: QueryEvent<'_> = event.read_event().map_err(Halt::damaged)?;
+        let sql = query.query_raw();
+        if begins(sql, &["XA "]) && !self.skips {
+            return Err(unsupported("XA transactions"));
+        }
+        if sql == b"BEGIN" || begins(sql, &["XA START"]) {
+            (self.is_begun, self.is_open) = (true, true);
+        } else if sql == b"COMMIT" {
+            self.is_open = false;
+        } else if sql == b"ROLLBACK" {
+            self.run(sql);
+            self.is_open = false;
+        } else if !self.skips && !begins(sql, &HOUSEKEEPING) {
+            self.run_statement(event, &query)?;
+        }
+        if !self.is_open {
+            self.commit();
+        }
+        Ok(())
+    }
+
+    fn run_statement(&mut self, event: &Event, query: &QueryEvent<'_>) -> Result<(), Halt> {
+        let (header, sql) = (event.header(), query.query_raw());
+        if query.error_code() != 0 {
+            let why = format!(
+                "A statement failed half way at the source: {}",
+                first_words(query)
+            );
+            return Err(Halt::Lasting(query.error_code(), why));
+        }
+        // `CREATE TABLE … SELECT` is logged as a transaction.
+        if !self.is_open || begins(sql, &["CREATE TABLE", "CREATE OR REPLACE TABLE"]) {
+            self.steps.push(Step::Doubt(first_words(query)));
+        }
+        if !query.schema_raw().is_empty() && header.flags_raw() & NEEDS_NO_DATABASE == 0 {
+            self.run("SET character_set_client = utf8mb4");
+            self.run(format!("USE {}", identifier(&query.schema())));
+        }
+        self.run(whole(statement::session(
+            query,
+            header.timestamp(),
+            self.flavour,
+        ))?);
+        self.run(sql);
+        Ok(())
+    }
+
+    fn map_table(&mut self, event: &Event) -> Option<()> {
+        let mut fields = Fields(event.data());
+        let (table, _flags) = (fields.number(TABLE_ID_BYTES as u64)?, fields.number(2)?);
+        // The tables of this schema are each server's own.
+        if fields.counted(1)? == b"mysql" {
+            self.left_out.push(table);
+        } else {
+            self.tables.extend(encode(event, &[]));
+        }
+        Some(())
+    }
+
+    fn add_rows(&mut self, event: &Event) -> Option<()> {
+        let mut fields = Fields(event.data());
+        let (table, flags) = (fields.number(TABLE_ID_BYTES as u64)?, fields.bytes(2)?[0]);
+        if !self.left_out.contains(&table) {
+            self.last_rows_at = self.rows.len();
+            self.rows.extend(encode(event, &[]));
+        }
+        if flags & ENDS_STATEMENT != 0 {
+            self.send_rows();
+            self.tables.clear();
+            self.left_out.clear();
+        } else if self.rows.len() >= ROWS_BYTES_MAX {
+            self.send_rows();
+        }
+        Some(())
+    }
+
+    /// Makes a whole statement of the rows so far.
+    fn send_rows(&mut self) {
+        let mut rows = std::mem::take(&mut self.rows);
+        if let Some(flags) = rows.get_mut(self.last_rows_at + HEADER_BYTES + TABLE_ID_BYTES) {
+            *flags |= ENDS_STATEMENT;
+            self.run(binlog(&[&self.tables[..], &rows].concat()));
+        }
+    }
+}
+
+/// A statement up to its first text, which may be a password.
+fn first_words(query: &QueryEvent<'_>) -> String {
+    query
+        .query()
+        .chars()
+        .take_while(|c| !['\'', '"'].contains(c))
+        .collect()
+}
+
+fn check_sum(event: &Event) -> Result<(), Halt> {
+    let footer = event.footer();
+    // A source changes a log's first event as it sends it.
+    let is_summed = footer.get_checksum_enabled()
+        && footer.get_checksum_alg() == Ok(Some(CRC32))
+        && event.header().event_type_raw() != kind::FORMAT;
+    if is_summed && event.checksum() != Some(event.calc_checksum(CRC32).to_le_bytes()) {
+        return Err(Halt::damaged("an event has a wrong checksum"));
+    }
+    Ok(())
+}
+
+/// An event with `tail` in the place of its checksum.
+fn encode(event: &Event, tail: &[u8]) -> Vec<u8> {
+    let header = event.header();
+    let bytes = (HEADER_BYTES + event.data().len() + tail.len()) as u64;
+    [
+        &header.timestamp().to_le_bytes()[..],
+        &[header.event_type_raw()],
+        &header.server_id().to_le_bytes(),
+        &bytes.to_le_bytes()[..4],
+        &header.log_pos().to_le_bytes(),
+        &header.flags_raw().to_le_bytes(),
+        event.data(),
+        tail,
+    ]
+    .concat()
+}
+
+fn binlog(events: &[u8]) -> String {
+    format!("BINLOG '{}'", STANDARD.encode(events))
+}
+
+fn begins(sql: &[u8], any: &[&str]) -> bool {
+    any.iter().any(|words| {
+        sql.get(..words.len())
+            .is_some_and(|first| first.eq_ignore_ascii_case(words.as_bytes()))
+    })
+}
+
+fn whole<T>(read: Option<T>) -> Result<T, Halt> {
+    read.ok_or_else(|| Halt::damaged("an event is truncated"))
+}
+
+fn unsupported(what: &str) -> Halt {
+    Halt::fatal(format!(
+        "The source has logged {what}, which cannot be replicated"
+    ))
+}

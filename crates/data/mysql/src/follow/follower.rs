@@ -1,0 +1,226 @@
+//! What all followers do, and how one stands.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use mysql_async::Row;
+use quorate_engines::{EngineError, ReplayWait, millis};
+
+use super::cascades::pass_cascade;
+use super::{mariadb, mysql};
+use crate::REPLICATION_USER;
+use crate::flavour::Flavour;
+use crate::running::RunningMysql;
+use crate::standby::standby_user;
+
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+pub(super) const APPLYING: &str = "apply the relay log";
+
+/// The server to follow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Source {
+    /// Where it listens.
+    pub address: SocketAddr,
+    /// The account by which it is followed.
+    pub(super) user: String,
+    /// Whether the follower answers when it has received something.
+    pub(super) answers: bool,
+}
+
+impl Source {
+    /// A server that is followed as all followers do.
+    #[must_use]
+    pub fn new(address: SocketAddr) -> Source {
+        Source {
+            address,
+            user: String::from(REPLICATION_USER),
+            answers: false,
+        }
+    }
+
+    /// A server that waits for this follower: the life of a standby that `copy` names.
+    #[must_use]
+    pub fn of_standby(address: SocketAddr, copy: &str) -> Source {
+        Source {
+            address,
+            user: standby_user(copy),
+            answers: true,
+        }
+    }
+}
+
+/// How a follower stands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FollowState {
+    /// Whether it receives and applies at this moment.
+    pub streaming: bool,
+    /// Whether all that it received is applied.
+    pub caught_up: bool,
+    /// Whole seconds since the last applied event was logged; none when that is unknown.
+    pub seconds: Option<u64>,
+    /// What keeps it from following.
+    pub trouble: Option<Trouble>,
+}
+
+impl FollowState {
+    /// Why a follower that is behind applies nothing at this moment.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`].
+    pub async fn wait(self, server: &RunningMysql) -> Result<Option<ReplayWait>, EngineError> {
+        // The replica's status has only the coordinator's state, and not its workers'.
+        const WAITS: &str = "SELECT state AS state FROM information_schema.processlist
+            WHERE user = 'system user' AND state RLIKE '^Waiting for table.* lock|_DELAY'";
+        if self.seconds.is_none_or(|seconds| seconds == 0) {
+            return Ok(None);
+        }
+        let rows = server.ask("ask why it lags", WAITS).await?;
+        Ok(text(&rows, "state").map(|state| {
+            if state.contains("_DELAY") {
+                ReplayWait::Delay
+            } else {
+                ReplayWait::Session
+            }
+        }))
+    }
+}
+
+/// What keeps a follower from following.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trouble {
+    /// The source refuses, or lacks what is asked of it.
+    Receiving(u32),
+    /// What was received cannot be applied.
+    Applying(u32),
+}
+
+/// Has the server follow `source`, from where its own files end. It may have followed another one before, and has applied what
+/// it received then.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
+    match server.flavour() {
+        Flavour::Mariadb => mariadb::follow(server, source).await,
+        Flavour::Mysql => mysql::follow(server, source).await,
+    }
+}
+
+/// Has a follower take nothing more and apply what it has received. True once it has, or never will.
+///
+/// To follow anew makes a server forget what it had received, and what it has answered for may be nowhere else by then.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].
+pub async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
+    set_delay(server, 0).await?;
+    match server.flavour() {
+        Flavour::Mariadb => mariadb::apply_received(server).await,
+        Flavour::Mysql => mysql::apply_received(server).await,
+    }
+}
+
+/// As [`follow_state`], but an applier that has stopped though its data is right goes on.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn keep_applying(server: &RunningMysql) -> Result<Option<FollowState>, EngineError> {
+    let Some(mut state) = follow_state(server).await? else {
+        return Ok(None);
+    };
+    if matches!(state.trouble, Some(Trouble::Applying(_)))
+        && pass_cascade(server, mysql::START_APPLIER).await?
+    {
+        state.trouble = None;
+    }
+    Ok(Some(state))
+}
+
+/// Starts a follower's receiver again, which some errors end for good. Does nothing while it runs or reconnects.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn resume_receiving(server: &RunningMysql) -> Result<(), EngineError> {
+    server
+        .run("resume receiving", "START REPLICA IO_THREAD")
+        .await
+}
+
+/// Has a follower apply nothing before it is so old. One that follows nobody has no delay.
+pub(crate) async fn set_delay(server: &RunningMysql, seconds: u64) -> Result<(), EngineError> {
+    const DOING: &str = "set the delay of a follower";
+    let (status, thread, change) = match server.flavour() {
+        Flavour::Mariadb => (
+            "SHOW SLAVE STATUS",
+            "SLAVE",
+            "CHANGE MASTER TO MASTER_DELAY",
+        ),
+        Flavour::Mysql => (
+            "SHOW REPLICA STATUS",
+            "REPLICA",
+            "CHANGE REPLICATION SOURCE TO SOURCE_DELAY",
+        ),
+    };
+    let present = text(&server.ask(DOING, status).await?, "SQL_Delay");
+    if present.is_none_or(|present| present == seconds.to_string()) {
+        return Ok(());
+    }
+    for sql in [
+        format!("STOP {thread} SQL_THREAD"),
+        format!("{change} = {seconds}"),
+        format!("START {thread} SQL_THREAD"),
+    ] {
+        server.run(DOING, &sql).await?;
+    }
+    Ok(())
+}
+
+/// As [`apply_received`], until it is so.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Io`]; [`EngineError::Timeout`] after `within`.
+pub async fn apply_rest(server: &RunningMysql, within: Duration) -> Result<(), EngineError> {
+    let since = Instant::now();
+    while !apply_received(server).await? {
+        if since.elapsed() > within {
+            return Err(EngineError::Timeout {
+                doing: APPLYING.to_owned(),
+                waited_ms: millis(within),
+            });
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    Ok(())
+}
+
+/// Has a server that followed another one forget it.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError> {
+    match server.flavour() {
+        Flavour::Mariadb => mariadb::stand_alone(server).await,
+        Flavour::Mysql => mysql::stand_alone(server).await,
+    }
+}
+
+/// How the follower stands; none when it was never told to follow.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn follow_state(server: &RunningMysql) -> Result<Option<FollowState>, EngineError> {
+    match server.flavour() {
+        Flavour::Mariadb => mariadb::follow_state(server).await,
+        Flavour::Mysql => mysql::follow_state(server).await,
+    }
+}
+
+/// The text of a column of the first row, whatever its type.
+pub(crate) fn text(rows: &[Row], column: &str) -> Option<String> {
+    let row = rows.first()?;
+    let at = row
+        .columns_ref()
+        .iter()
+        .position(|c| c.name_str() == column)?;
+    row.get_opt::<Option<String>, usize>(at)?.ok().flatten()
+}

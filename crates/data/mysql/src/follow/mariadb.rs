@@ -1,0 +1,194 @@
+//! MariaDB's words: one domain, in which all servers number transactions alike.
+
+use std::io;
+use std::path::Path;
+
+use mysql_async::Row;
+use quorate_engines::{EngineError, blocking};
+
+use super::follower::{APPLYING, FollowState, Source, Trouble, text};
+use crate::admin::literal;
+use crate::binlog::{LogReader, ONE_SEQUENCE, listed};
+use crate::gtid_set::GtidSet;
+use crate::running::RunningMysql;
+
+/// What a follower says of itself that has nothing left to apply.
+const ALL_READ: &str = "has read all relay log";
+
+/// Has the server follow `source`, from where its own files end. It may have followed another one before.
+pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
+    let doing = "follow the writer";
+    server.run(doing, "STOP SLAVE").await?;
+    if let Positions { logged, noted } = positions(server).await?
+        && logged > noted
+    {
+        let take = "SET GLOBAL gtid_slave_pos = @@GLOBAL.gtid_binlog_pos";
+        server.run(doing, take).await?;
+    }
+    let answers = format!(
+        "SET GLOBAL rpl_semi_sync_slave_enabled = {}",
+        u8::from(source.answers)
+    );
+    server.run(doing, &answers).await?;
+    let tls = server.paths().client_tls();
+    let file = |path: &Path| literal(&path.to_string_lossy());
+    let sql = format!(
+        "CHANGE MASTER TO MASTER_HOST = {}, MASTER_PORT = {}, MASTER_USER = {}, MASTER_SSL = 1, \
+         MASTER_SSL_CA = {}, MASTER_SSL_CERT = {}, MASTER_SSL_KEY = {}, MASTER_SSL_VERIFY_SERVER_CERT = 1, \
+         MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1",
+        literal(&source.address.ip().to_string())?,
+        source.address.port(),
+        literal(&source.user)?,
+        file(&tls.ca)?,
+        file(&tls.cert)?,
+        file(&tls.key)?,
+    );
+    server.run(doing, &sql).await?;
+    server.run(doing, "START SLAVE").await
+}
+
+/// Has a follower take nothing more and apply what it has received. True once it has, or never will.
+///
+/// To follow anew makes a server forget what it had received, and what it has answered for may be nowhere else by then.
+pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
+    let Some(status) = SlaveStatus::read(server).await? else {
+        return Ok(true);
+    };
+    if status.get("Slave_IO_Running") != "No" {
+        server.run(APPLYING, "STOP SLAVE IO_THREAD").await?;
+        return Ok(false);
+    }
+    if status
+        .number("Last_SQL_Errno")
+        .is_some_and(|errno| errno != 0)
+    {
+        return Ok(true);
+    }
+    if status.get("Slave_SQL_Running") == "Yes" {
+        // With a place in the log instead of a GTID it was started below, and applies one after the other.
+        return if status.get("Using_Gtid") == "No" {
+            Ok(status.get("Slave_SQL_Running_State").contains(ALL_READ))
+        } else {
+            Ok(status.get("Gtid_IO_Pos") == applied(server).await?)
+        };
+    }
+    let Some((file, position)) = first_unapplied(server).await? else {
+        return Ok(true);
+    };
+    tracing::info!(file, position, "a follower applies its relay log");
+    let from = format!(
+        "CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = {}, RELAY_LOG_POS = {position}",
+        literal(&file)?
+    );
+    server.run(APPLYING, &from).await?;
+    server.run(APPLYING, "START SLAVE SQL_THREAD").await?;
+    Ok(false)
+}
+
+/// Where the first transaction is that a follower has received and not applied.
+async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>, EngineError> {
+    let Positions { logged, noted } = positions(server).await?;
+    let mut applied = GtidSet::default();
+    applied.add(ONE_SEQUENCE, (1, logged.max(noted).unwrap_or_default()));
+    let data = server.paths().data();
+    let found = blocking(move || first_in_relay_log(&data, &applied)).await;
+    found.map_err(EngineError::io("read the relay log"))
+}
+
+/// Reads the files themselves: the server lists no event that is larger than a client's packet.
+fn first_in_relay_log(data: &Path, applied: &GtidSet) -> io::Result<Option<(String, u64)>> {
+    let files = match listed(&data.join("relay.index")) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        files => files?,
+    };
+    for file in files {
+        let mut log = match LogReader::open(&data.join(&file)) {
+            // A crash came before anything was in it.
+            Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => continue,
+            log => log?,
+        };
+        if log.seek_beyond(applied)? {
+            return Ok(Some((file, log.position())));
+        }
+    }
+    Ok(None)
+}
+
+/// Has a server that followed another one forget it.
+pub(super) async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError> {
+    let doing = "stand alone";
+    server.run(doing, "STOP SLAVE").await?;
+    server.run(doing, "RESET SLAVE ALL").await
+}
+
+/// How the follower stands; none when it was never told to follow.
+pub(super) async fn follow_state(
+    server: &RunningMysql,
+) -> Result<Option<FollowState>, EngineError> {
+    let Some(status) = SlaveStatus::read(server).await? else {
+        return Ok(None);
+    };
+    let errno = |column| {
+        let errno = status.number(column).filter(|errno| *errno != 0);
+        errno.and_then(|errno| u32::try_from(errno).ok())
+    };
+    let receiving = errno("Last_IO_Errno").map(Trouble::Receiving);
+    Ok(Some(FollowState {
+        streaming: status.get("Slave_IO_Running") == "Yes"
+            && status.get("Slave_SQL_Running") == "Yes",
+        caught_up: status.get("Gtid_IO_Pos") == applied(server).await?,
+        seconds: status.number("Seconds_Behind_Master"),
+        trouble: errno("Last_SQL_Errno").map(Trouble::Applying).or(receiving),
+    }))
+}
+
+/// What a server says of how it follows.
+struct SlaveStatus(Vec<Row>);
+
+impl SlaveStatus {
+    /// None where it was never told to follow.
+    async fn read(server: &RunningMysql) -> Result<Option<SlaveStatus>, EngineError> {
+        let doing = "query the follower's status";
+        let status = server.ask(doing, "SHOW SLAVE STATUS").await?;
+        Ok((!status.is_empty()).then_some(SlaveStatus(status)))
+    }
+
+    fn get(&self, column: &str) -> String {
+        text(&self.0, column).unwrap_or_default()
+    }
+
+    fn number(&self, column: &str) -> Option<u64> {
+        self.get(column).parse().ok()
+    }
+}
+
+/// How far a server's files are, in transactions.
+struct Positions {
+    /// By its own log. A writer's files hold what it had logged.
+    logged: Option<u64>,
+    /// By its note of what it applied. A writer that followed somebody once has such a note, too, and an old one; and who is
+    /// killed while it changes a table may have logged that and not noted it.
+    noted: Option<u64>,
+}
+
+async fn positions(server: &RunningMysql) -> Result<Positions, EngineError> {
+    let asked = "SELECT @@GLOBAL.gtid_slave_pos, @@GLOBAL.gtid_binlog_pos";
+    let rows = server.ask("query the follower's status", asked).await?;
+    let of = |variable: &str| text(&rows, variable).as_deref().and_then(sequence);
+    Ok(Positions {
+        logged: of("@@GLOBAL.gtid_binlog_pos"),
+        noted: of("@@GLOBAL.gtid_slave_pos"),
+    })
+}
+
+/// How far a follower has applied what it received.
+async fn applied(server: &RunningMysql) -> Result<String, EngineError> {
+    let asked = "SELECT @@GLOBAL.gtid_slave_pos";
+    let applied = server.ask("query the follower's status", asked).await?;
+    Ok(text(&applied, "@@GLOBAL.gtid_slave_pos").unwrap_or_default())
+}
+
+/// How many transactions a position stands for: all servers log in one domain, one after the other.
+pub(crate) fn sequence(position: &str) -> Option<u64> {
+    position.rsplit('-').next()?.parse().ok()
+}

@@ -1,0 +1,15 @@
+//! A server that follows another one's binary log by GTID.
+
+mod cascades;
+mod follower;
+mod mariadb;
+mod mysql;
+
+pub(crate) use cascades::pass_cascade;
+pub use follower::{
+    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, keep_applying,
+    resume_receiving, stand_alone,
+};
+pub(crate) use follower::{set_delay, text};
+pub(crate) use mariadb::sequence;
+pub(crate) use mysql::{executed_by, transactions};

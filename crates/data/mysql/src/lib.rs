@@ -1,0 +1,108 @@
+//! One MySQL or MariaDB member: its folder, its configuration, its server, and the questions asked of it.
+//!
+//! The administrator ([`ADMIN_USER`]) comes in over the Unix socket alone, with a password that each start makes anew and
+//! that nobody but the running node knows. Followers come with a client certificate ([`REPLICATION_USER`]).
+//!
+//! `quorate-engines` supervises the process. This crate must not know who should lead, or what the catalog says.
+
+mod accounts;
+mod activity;
+mod additions;
+mod admin;
+mod archiving;
+mod audit;
+mod backup_tool;
+mod binlog;
+mod caveats;
+mod check;
+mod checksums;
+mod clone;
+mod collations;
+mod config;
+mod copy;
+mod error;
+mod event_orders;
+mod events;
+mod external;
+mod flavour;
+mod follow;
+mod gtid_set;
+mod in_step;
+mod install;
+mod log_mirror;
+mod log_numbers;
+mod log_retention;
+mod look_through;
+mod mbstream;
+mod memory_tables;
+mod own_accounts;
+mod parameter_names;
+mod parameters;
+mod password;
+mod paths;
+mod plugin;
+mod procedures;
+mod relay;
+mod repair;
+mod replay;
+mod running;
+mod server;
+mod sql;
+mod standby;
+mod standing;
+mod still;
+mod temporary;
+mod time_zones;
+mod tools;
+mod touched;
+mod trial;
+mod undo;
+mod unparsable;
+mod unrepeatable;
+mod upgrade;
+mod variables;
+mod words;
+mod writes;
+
+pub use accounts::{Bootstrap, bootstrap, keep_up, set_master_password};
+pub use audit::set_audit;
+pub use backup_tool::CopyStream;
+pub use caveats::{Caveat, logged_caveats};
+pub use check::check_data;
+pub use config::{AuroraFacts, MysqlConfig, MysqlRole, Pair, server_id};
+pub use copy::{CopyPlace, Pausing, Wait};
+pub use events::note_disabled_events;
+pub use external::keep_external_source;
+pub use flavour::Flavour;
+pub use follow::{
+    FollowState, Source, Trouble, apply_received, apply_rest, follow, follow_state, keep_applying,
+    resume_receiving, stand_alone,
+};
+pub use install::{MysqlInstall, MysqlVersion, find_mysql};
+pub use log_mirror::{LogMirror, LogRange, LogSize, WholeMirror};
+pub use log_numbers::number_log_apart;
+pub use log_retention::{is_log_read_by_users, keep_logs, purge_logs_beyond};
+pub use own_accounts::keep_own_accounts;
+pub use password::{PasswordHash, password_hash, sha2_hash};
+pub use paths::MysqlPaths;
+pub use plugin::lacks_tokens;
+pub use procedures::keep_configuration;
+pub use relay::{BinlogFile, BinlogLeg};
+pub use running::RunningMysql;
+pub use server::{MysqlHost, MysqlServer};
+pub use sql::{MysqlUpgradeTool, admin_password};
+pub use standby::{
+    StandbyState, admit_standby, commit_once, go_on_alone, listen_to_standby, standby_state,
+    standby_user, wait_for_standby,
+};
+pub use tools::install_in_place;
+pub use trial::{describe_mysql, try_mysql};
+pub use undo::undo_unanswered;
+pub use unrepeatable::{UNREPEATABLE, differs_from_source, has_logged_unrepeatable};
+pub use upgrade::MysqlUpgrade;
+pub use writes::FREE_STORAGE_ROLE;
+
+/// The administrator's account: every privilege, over the Unix socket only.
+pub const ADMIN_USER: &str = "rdsadmin";
+/// The account that follows; comes with a client certificate of that name only.
+pub const REPLICATION_USER: &str = "rdsrepladmin";

@@ -1,0 +1,172 @@
+//! Lists and reads the log files on a primary, and stores them on its standby.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::PathBuf;
+
+use mysql_async::Row;
+use quorate_engines::{EngineError, blocking};
+use serde::{Deserialize, Serialize};
+
+use crate::binlog::{mark_as_closed, number_of};
+use crate::follow::text;
+use crate::paths::MysqlPaths;
+use crate::running::RunningMysql;
+
+const DOING: &str = "mirror the binary log";
+/// The most that one message carries.
+const RANGE_BYTES_MAX: u64 = 4 << 20;
+
+/// A file of a binary log, up to the end of a transaction.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogSize {
+    pub(super) name: String,
+    pub(super) bytes: u64,
+}
+
+/// A part of such a file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRange {
+    pub(super) name: String,
+    pub(super) at: u64,
+    /// Its length.
+    pub bytes: u64,
+}
+
+impl RunningMysql {
+    /// The files of the server's log, oldest first.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Unexpected`].
+    pub async fn log_sizes(&self) -> Result<Vec<LogSize>, EngineError> {
+        let size = |row: &Row| {
+            let row = std::slice::from_ref(row);
+            Some(LogSize {
+                name: text(row, "Log_name")?,
+                bytes: text(row, "File_size")?.parse().ok()?,
+            })
+        };
+        let rows = self.ask_log(DOING, "SHOW BINARY LOGS").await?;
+        let sizes: Option<_> = rows.iter().map(size).collect();
+        sizes.ok_or_else(|| EngineError::Unexpected {
+            doing: DOING.to_owned(),
+            answer: String::from("a file of the log has no name or no size"),
+        })
+    }
+
+    /// Reads a part of the server's log.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`], also when the server has removed the file.
+    pub async fn read_log(&self, range: LogRange) -> Result<Vec<u8>, EngineError> {
+        let data = self.paths().data();
+        let read = blocking(move || {
+            number_of(&range.name)?;
+            let length = usize::try_from(range.bytes.min(RANGE_BYTES_MAX));
+            let mut bytes = vec![0; length.map_err(io::Error::other)?];
+            File::open(data.join(&range.name))?.read_exact_at(&mut bytes, range.at)?;
+            Ok(bytes)
+        });
+        read.await.map_err(EngineError::io(DOING))
+    }
+}
+
+/// The mirror of one primary's log.
+#[derive(Debug)]
+pub struct LogMirror {
+    pub(super) folder: PathBuf,
+    /// How much of each file is here.
+    held: BTreeMap<String, u64>,
+    /// The newest state of the primary's log of which all is here.
+    pub(super) whole: Vec<LogSize>,
+}
+
+impl LogMirror {
+    /// An empty one. Its folder must not be there.
+    #[must_use]
+    pub fn new(paths: &MysqlPaths) -> LogMirror {
+        LogMirror::in_folder(paths.log_mirror())
+    }
+
+    pub(super) fn in_folder(folder: PathBuf) -> LogMirror {
+        LogMirror {
+            folder,
+            held: BTreeMap::new(),
+            whole: Vec::new(),
+        }
+    }
+
+    /// Removes the files that the primary no longer has, and answers what is missing of the others, in order.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub async fn lacking(&mut self, primary: &[LogSize]) -> Result<Vec<LogRange>, EngineError> {
+        let sizes: BTreeMap<_, _> = primary
+            .iter()
+            .map(|file| (&file.name, file.bytes))
+            .collect();
+        let mut gone = Vec::new();
+        for (name, held) in &self.held {
+            let size = sizes.get(name);
+            if size.is_some_and(|size| size < held) {
+                // A primary that has crashed cuts off what it had not synced.
+                self.whole.clear();
+            }
+            gone.extend(size.is_none_or(|size| size < held).then(|| name.clone()));
+        }
+        self.held.retain(|name, _| !gone.contains(name));
+        self.whole.retain(|file| !gone.contains(&file.name));
+        let folder = self.folder.clone();
+        let removed = blocking(move || {
+            fs::create_dir_all(&folder)?;
+            gone.iter()
+                .try_for_each(|name| fs::remove_file(folder.join(name)))
+        });
+        removed.await.map_err(EngineError::io(DOING))?;
+        Ok(primary
+            .iter()
+            .flat_map(|file| self.lacking_of(file))
+            .collect())
+    }
+
+    fn lacking_of(&self, file: &LogSize) -> Vec<LogRange> {
+        let (mut at, mut ranges) = (self.held.get(&file.name).copied().unwrap_or(0), Vec::new());
+        while at < file.bytes {
+            let (name, bytes) = (file.name.clone(), RANGE_BYTES_MAX.min(file.bytes - at));
+            ranges.push(LogRange { name, at, bytes });
+            at += bytes;
+        }
+        ranges
+    }
+
+    /// Stores the next of the ranges that were lacking. It is synced at once, so that a promotion need not.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub async fn add(&mut self, range: LogRange, mut bytes: Vec<u8>) -> Result<(), EngineError> {
+        let (folder, name, at) = (self.folder.clone(), range.name.clone(), range.at);
+        let end = at + bytes.len() as u64;
+        let written = blocking(move || {
+            number_of(&name)?;
+            if at == 0 {
+                // A server that started on it would take it for the log of its own crash.
+                mark_as_closed(&mut bytes);
+            }
+            let mut options = OpenOptions::new();
+            options.write(true).create(true).truncate(false).mode(0o600);
+            let file = options.open(folder.join(name))?;
+            file.write_all_at(&bytes, at)?;
+            file.sync_data()
+        });
+        written.await.map_err(EngineError::io(DOING))?;
+        self.held.insert(range.name, end);
+        Ok(())
+    }
+
+    /// Notes that all was added that this state of the primary's log has.
+    pub fn note_whole(&mut self, primary: Vec<LogSize>) {
+        self.whole = primary;
+    }
+}

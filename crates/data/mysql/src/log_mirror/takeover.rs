@@ -1,0 +1,171 @@
+//! How the mirror becomes the log of a standby that is promoted.
+//!
+//! Invariants
+//! - The mirror is used only if it has exactly the transactions that the server has, each where the primary had it.
+//! - A crash in between leaves a server with its own log, with the mirror, or with no old log. Its tables are not touched.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_engines::{EngineAccount, EngineError, blocking, durable};
+
+use super::LogMirror;
+use crate::binlog::{Event, LogReader, listed, log_files, previous};
+use crate::gtid_set::GtidSet;
+use crate::replay::transactions_of;
+use crate::running::RunningMysql;
+
+const DOING: &str = "take over the primary's binary log";
+const STOP_MAX: Duration = Duration::from_secs(30);
+
+/// A mirror that has the transactions of its server, and no others.
+#[derive(Debug)]
+pub struct WholeMirror {
+    folder: PathBuf,
+    files: Vec<String>,
+}
+
+impl LogMirror {
+    /// Makes the mirror end where a follower does that has applied all of its relay log.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`]; [`EngineError::Io`], also when the relay log does not continue the mirror.
+    pub async fn complete(self, server: &RunningMysql) -> Result<WholeMirror, EngineError> {
+        let (data, applied) = (server.paths().data(), transactions_of(server).await?);
+        let completed = blocking(move || self.end_at(&applied, &data)).await;
+        completed.map_err(EngineError::io(DOING))
+    }
+
+    pub(super) fn end_at(mut self, applied: &GtidSet, data: &Path) -> io::Result<WholeMirror> {
+        let (last, mut has) = loop {
+            let last = self.whole.last();
+            let last = last.ok_or_else(|| io::Error::other("it was not mirrored yet"))?;
+            let before = previous(&self.folder.join(&last.name))?;
+            if applied.covers(&before) {
+                break (last, before);
+            }
+            self.whole.pop();
+        };
+        let path = self.folder.join(&last.name);
+        let file = OpenOptions::new().append(true).open(&path)?;
+        file.set_len(last.bytes)?;
+        let mut log = LogReader::open(&path)?;
+        while let Some(event) = log.next_event()? {
+            match event {
+                Event::Begin(begun) if !applied.contains(&begun.server, begun.number) => break,
+                Event::Begin(begun) => has.insert(&begun.server, begun.number),
+                _ => {}
+            }
+        }
+        file.set_len(log.position())?;
+        if !has.covers(applied) {
+            append_received((&last.name, &file), data, has, applied)?;
+        }
+        file.sync_all()?;
+        Ok(WholeMirror {
+            files: self.whole.into_iter().map(|file| file.name).collect(),
+            folder: self.folder,
+        })
+    }
+}
+
+/// Appends the applied transactions that the mirror lacks. The relay log has their events as the primary wrote them, but not the
+/// head of a new file.
+fn append_received(
+    (mirrored, file): (&str, &File),
+    data: &Path,
+    mut has: GtidSet,
+    applied: &GtidSet,
+) -> io::Result<()> {
+    let apart = || io::Error::other("the relay log does not continue the mirror");
+    let (mut end, mut to) = (file.metadata()?.len(), BufWriter::new(file));
+    // The transaction whose events are being appended.
+    let mut taken = None;
+    // After an empty file, positions in the next one would fit too.
+    let mut is_same_file = true;
+    for name in listed(&data.join("relay.index"))? {
+        let mut log = match LogReader::open(&data.join(name)) {
+            // The server has just removed it, or has crashed before anything was in it.
+            Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => {
+                continue;
+            }
+            log => log?,
+        };
+        while let Some(event) = log.next_event()? {
+            let is_lacking = match event {
+                Event::Begin(begun) => {
+                    let (server, number) = (begun.server, begun.number);
+                    if taken == Some((server.clone(), number)) {
+                        // It was cut short, and is sent again.
+                        return Err(apart());
+                    }
+                    let is_lacking =
+                        applied.contains(&server, number) && !has.contains(&server, number);
+                    has.insert(&server, number);
+                    taken = is_lacking.then_some((server, number));
+                    is_lacking
+                }
+                Event::Change => taken.is_some(),
+                Event::Note => {
+                    is_same_file = log.turns_to(mirrored)?.unwrap_or(is_same_file);
+                    is_same_file && log.was_logged_at(end) == Some(true)
+                }
+                Event::Format { .. } | Event::Previous(_) => false,
+            };
+            if is_lacking {
+                if !is_same_file || log.was_logged_at(end) == Some(false) {
+                    return Err(apart());
+                }
+                end += log.event_bytes();
+                log.copy_event(&mut to)?;
+            }
+        }
+    }
+    to.flush()?;
+    has.covers(applied).then_some(()).ok_or_else(apart)
+}
+
+impl WholeMirror {
+    /// Stops a server that follows nobody, and puts the mirror in the place of its log. The server keeps the list of its files
+    /// in memory, so that cannot be done while it runs.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`]: the server may still run. [`EngineError::Io`].
+    pub async fn replace_log_of(self, server: &RunningMysql) -> Result<(), EngineError> {
+        // Writing all dirty pages can take minutes. InnoDB's own log is synced, and the next start recovers from that.
+        server
+            .run(DOING, "SET GLOBAL innodb_fast_shutdown = 2")
+            .await?;
+        server.stop(STOP_MAX).await?;
+        let (data, account) = (server.paths().data(), server.account().clone());
+        let moved = blocking(move || self.move_into(&data, &account)).await;
+        moved.map_err(EngineError::io(DOING))
+    }
+
+    /// The server's own files go into the mirror's folder, as removing them can take long.
+    pub(super) fn move_into(self, data: &Path, account: &EngineAccount) -> io::Result<()> {
+        let own = log_files(data)?;
+        let last = data.join(own.last().ok_or(ErrorKind::NotFound)?);
+        if !matches!(
+            LogReader::open(&last)?.next_event()?,
+            Some(Event::Format { in_use: false })
+        ) {
+            return Err(io::Error::other("the server needs its own log to recover"));
+        }
+        let index = data.join("binlog.index");
+        durable::write_whole(&index, b"", 0o600, account)?;
+        for name in own {
+            fs::rename(data.join(&name), self.folder.join(format!("own-{name}")))?;
+        }
+        let mut list = String::new();
+        for name in &self.files {
+            account.chown(&self.folder.join(name))?;
+            fs::rename(self.folder.join(name), data.join(name))?;
+            list.extend(["./", name, "\n"]);
+        }
+        durable::sync_parent(&index)?;
+        durable::write_whole(&index, list.as_bytes(), 0o600, account)
+    }
+}

@@ -1,0 +1,62 @@
+//! The numbers of a standby's binary log files.
+//!
+//! Its log has the primary's transactions at other positions. Under the same file names, a client that keeps a file and a position
+//! would go on at another place after a failover, and might not notice. Under other names the server refuses that client.
+
+use std::fs::File;
+
+use quorate_base::{Epoch, ZoneName};
+use quorate_engines::EngineError;
+
+use crate::binlog::{log_files, number_of};
+use crate::paths::MysqlPaths;
+
+/// How many files a server can begin before their names are those of another copy.
+const APART: u64 = 10_000;
+const ZONES: u64 = 3;
+/// The engines end a little above it.
+const NUMBER_MAX: u64 = 2_000_000_000;
+
+/// Has the next server in this zone and epoch number its own files far from those that it got from its source.
+///
+/// # Errors
+/// [`EngineError::Io`].
+pub fn number_log_apart(
+    paths: &MysqlPaths,
+    epoch: Epoch,
+    zone: &ZoneName,
+) -> Result<(), EngineError> {
+    let data = paths.data();
+    let numbered = || {
+        let last = number_of(&log_files(&data)?.pop().unwrap_or_default())?;
+        let number = decide_number(last, epoch, zone.letter());
+        // A server goes on from the highest number in its folder, whether its index lists that file or not.
+        File::create(data.join(format!("binlog.{number:06}")))?;
+        File::open(&data)?.sync_all()
+    };
+    numbered().map_err(EngineError::io("number the binary log of a copy"))
+}
+
+/// The epoch keeps it from the numbers of an earlier standby that has led since, and the zone from those of a second standby.
+fn decide_number(last: u64, epoch: Epoch, zone: char) -> u64 {
+    let round = (last / (APART * ZONES) + 1).max(epoch.0);
+    let place = u64::from(zone).saturating_sub(u64::from('a')) % ZONES;
+    round.saturating_mul(APART * ZONES).min(NUMBER_MAX) + place * APART
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_numbers_above_its_source_and_apart_from_other_copies() {
+        for (last, epoch, zone, number) in [
+            (3, 1, 'a', 30_000),
+            (3, 1, 'c', 50_000),
+            (50_002, 1, 'a', 60_000),
+            (7, 3, 'b', 100_000),
+        ] {
+            assert_eq!(decide_number(last, Epoch(epoch), zone), number);
+        }
+    }
+}

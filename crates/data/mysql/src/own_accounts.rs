@@ -1,0 +1,175 @@
+//! Keeps the service's own accounts, whatever users do to the tables that hold them.
+//!
+//! The master user may write to the database `mysql`, and a dump of all databases replaces its tables with those of another server.
+//! The administrator's open sessions keep their rights, so the accounts are put back from there.
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use quorate_engines::EngineError;
+
+use crate::accounts::{Bootstrap, make_certified, set_master_password};
+use crate::admin::{AdminConnection, literal};
+use crate::flavour::Flavour;
+use crate::password::{password_hash, sha2_hash};
+use crate::procedures::make_procedures;
+use crate::running::RunningMysql;
+use crate::standby::NO_SUCH_TABLE;
+use crate::writes::{LOCK_WAIT_TIMEOUT, UNLOGGED, WAIT};
+use crate::{ADMIN_USER, REPLICATION_USER};
+
+const DOING: &str = "restore the service's accounts";
+/// A dump makes the tables of accounts one after the other, and is given so long for all of them.
+const LOST_FOR: Duration = Duration::from_secs(3);
+
+/// The administrator's account for one run of a server. Each server has its own, and logs nothing of it.
+pub(crate) struct AdminAccount {
+    flavour: Flavour,
+    hash: String,
+}
+
+impl AdminAccount {
+    pub(crate) fn new(flavour: Flavour, password: &str) -> AdminAccount {
+        let hash = match flavour {
+            Flavour::Mariadb => password_hash(password),
+            Flavour::Mysql => sha2_hash(password),
+        };
+        AdminAccount { flavour, hash }
+    }
+
+    /// The statements that make it. They name the hash: users may have installed a policy that judges passwords in clear text.
+    pub(crate) fn statements(&self) -> Vec<String> {
+        let (name, hash) = (format!("{ADMIN_USER}@localhost"), &self.hash);
+        let mut statements = match self.flavour {
+            Flavour::Mariadb => vec![format!(
+                "CREATE OR REPLACE USER {name} IDENTIFIED BY PASSWORD '{hash}'"
+            )],
+            Flavour::Mysql => {
+                let account = format!("{name} IDENTIFIED WITH caching_sha2_password AS '{hash}'");
+                vec![
+                    format!("CREATE USER IF NOT EXISTS {account}"),
+                    format!("ALTER USER {account} PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"),
+                ]
+            }
+        };
+        statements.push(format!(
+            "GRANT ALL PRIVILEGES ON *.* TO {name} WITH GRANT OPTION"
+        ));
+        statements
+    }
+
+    /// Gives a row as long as the account is as it was made.
+    fn question(&self) -> String {
+        let is_whole = match self.flavour {
+            // The lower 30 bits are the privileges that every version has.
+            Flavour::Mariadb => format!(
+                "mysql.global_priv WHERE JSON_VALUE(Priv, '$.authentication_string') = '{}' \
+                 AND ~CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 1073741823 = 0 \
+                 AND NOT COALESCE(JSON_CONTAINS(Priv, 'true', '$.account_locked'), 0)",
+                self.hash
+            ),
+            Flavour::Mysql => format!(
+                "mysql.user WHERE authentication_string = '{}' AND Super_priv = 'Y'",
+                self.hash
+            ),
+        };
+        format!("SELECT 1 FROM {is_whole} AND User = '{ADMIN_USER}' AND Host = 'localhost'")
+    }
+}
+
+/// Watches the administrator's account from a session of its own, which stays open.
+pub(crate) struct AccountWatch {
+    account: AdminAccount,
+    session: AdminConnection,
+    lost_since: Mutex<Option<Instant>>,
+}
+
+impl std::fmt::Debug for AccountWatch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("AccountWatch")
+    }
+}
+
+impl AccountWatch {
+    pub(crate) fn new(account: AdminAccount, session: AdminConnection) -> AccountWatch {
+        AccountWatch {
+            account,
+            session,
+            lost_since: Mutex::new(None),
+        }
+    }
+
+    async fn is_lost(&self) -> Result<bool, EngineError> {
+        // A question that runs into the limit of the connection would end it, and no other one could be made.
+        self.session.ask(DOING, WAIT).await?;
+        let is_there = match self.session.ask(DOING, &self.account.question()).await {
+            Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => false,
+            // Somebody is at work on the table.
+            Err(error) if error.mysql_code() == Some(LOCK_WAIT_TIMEOUT) => return Ok(false),
+            rows => !rows?.is_empty(),
+        };
+        let mut since = self.lost_since.lock().expect("no holder panics");
+        *since = (!is_there).then(|| since.unwrap_or_else(Instant::now));
+        Ok(since.is_some_and(|since| since.elapsed() >= LOST_FOR))
+    }
+
+    async fn run_unlogged(&self, statements: &[String]) -> Result<(), EngineError> {
+        self.session.ask(DOING, UNLOGGED).await?;
+        for sql in statements {
+            self.session.ask(DOING, sql).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Puts the administrator's account back where users have removed or changed it. A server that takes writes also gets back the
+/// accounts of `leads` that went with it. True when that was done.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn keep_own_accounts(
+    server: &RunningMysql,
+    leads: Option<&Bootstrap>,
+) -> Result<bool, EngineError> {
+    let watch = server.account_watch();
+    if !watch.is_lost().await? {
+        return Ok(false);
+    }
+    watch
+        .run_unlogged(&[String::from("FLUSH PRIVILEGES")])
+        .await?;
+    if let Some(want) = leads {
+        restore_shared_accounts(server, want).await?;
+    }
+    // Last: its absence is what brings the rest about.
+    watch.run_unlogged(&watch.account.statements()).await?;
+    Ok(true)
+}
+
+async fn restore_shared_accounts(
+    server: &RunningMysql,
+    want: &Bootstrap,
+) -> Result<(), EngineError> {
+    // Clients that come through a gateway on this host are local ones, and other servers let local administrators in freely.
+    let local = "SELECT CAST(User AS CHAR), CAST(Host AS CHAR) FROM mysql.user \
+                 WHERE User IN ('root', '') AND Host IN ('localhost', '127.0.0.1', '::1')";
+    for row in server.ask(DOING, local).await? {
+        let (user, host): (String, String) = mysql_async::from_row(row);
+        let drop = format!("DROP USER IF EXISTS '{user}'@'{host}'");
+        server.run(DOING, &drop).await?;
+    }
+    let has = async |user: &str| {
+        let asked = format!(
+            "SELECT 1 FROM mysql.user WHERE User = {} AND Host = '%'",
+            literal(user)?
+        );
+        Ok::<_, EngineError>(!server.ask(DOING, &asked).await?.is_empty())
+    };
+    if !has(REPLICATION_USER).await? {
+        make_certified(server, REPLICATION_USER, &want.follower_subject).await?;
+    }
+    if !has(&want.master_user).await? {
+        set_master_password(server, &want.master_user, &want.master_hash).await?;
+    }
+    make_procedures(server).await
+}

@@ -1,0 +1,283 @@
+//! Gives a running server its parameters. The server itself says which of them it lacks, refuses, or takes only when it starts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_engines::{EngineError, SettingsTaken};
+
+use crate::admin::literal;
+use crate::config::{EVENT_SCHEDULER, MysqlConfig};
+use crate::parameter_names::{
+    HANDSHAKE, INIT_CONNECT, READ_ONLY, TIME_ZONE, fitting, is_of_characters, is_on, variable_name,
+};
+use crate::running::RunningMysql;
+use crate::standing::default_of;
+use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
+
+const DOING: &str = "set a parameter";
+const LACKING: &str = "this instance's engine does not have it";
+const UNKNOWN_VARIABLE: u16 = 1193;
+/// The errors for a variable that is read-only, and for one that an option of the start keeps as it is.
+pub(crate) const SET_AT_START: [u16; 2] = [1238, 1290];
+/// A server would take these while it runs, but only in part, or at a cost to its clients and backups.
+const LEFT_TO_A_START: [&str; 4] = [
+    HANDSHAKE,
+    "innodb_buffer_pool_size",
+    "innodb_log_file_size",
+    "tls_version",
+];
+
+/// The fate of the parameters that a server was given.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    /// The parameters that it was started with.
+    started_with: BTreeMap<String, String>,
+    /// The parameters that it has turned out to take only when it starts.
+    set_at_start: BTreeSet<String>,
+    /// The parameters that were left out before it saw them.
+    unfitting: Vec<String>,
+    without_effect: BTreeMap<String, String>,
+    refused: BTreeMap<String, String>,
+    /// Whether clients only read because the storage is full.
+    pub(crate) is_full: bool,
+}
+
+impl Outcome {
+    pub(crate) fn at_start(config: &MysqlConfig, unfitting: Vec<String>) -> Outcome {
+        Outcome {
+            started_with: config.parameters.clone(),
+            set_at_start: LEFT_TO_A_START.map(String::from).into(),
+            unfitting,
+            is_full: config.reads_only,
+            ..Outcome::default()
+        }
+    }
+}
+
+impl RunningMysql {
+    /// Gives the server other parameters: the dynamic ones at once, the others with its next start. A value that it refuses
+    /// keeps no other from it; see [`RunningMysql::settings_taken`].
+    ///
+    /// # Errors
+    /// [`EngineError::Parameter`], [`EngineError::Io`], [`EngineError::Timeout`]; [`EngineError::Mysql`] when it does not answer.
+    pub async fn set_parameters(
+        &self,
+        parameters: BTreeMap<String, String>,
+    ) -> Result<(), EngineError> {
+        let mut held = self.config.lock().await;
+        let (parameters, unfitting) = fitting((self.flavour(), self.version()), parameters);
+        let wanted = MysqlConfig {
+            parameters,
+            ..held.clone()
+        };
+        let text = wanted.render(self.flavour(), self.paths(), &self.additions)?;
+        self.outcome.lock().await.unfitting = unfitting;
+        let unset = held
+            .parameters
+            .keys()
+            .filter(|name| !wanted.parameters.contains_key(*name));
+        for name in unset {
+            self.take(&wanted, name).await?;
+        }
+        self.take_all(&wanted).await?;
+        self.account()
+            .write_private(&self.paths().config(), &text)?;
+        *held = wanted;
+        Ok(())
+    }
+
+    /// Sets every parameter that has another value in the server. Not every variable can stand in the configuration file.
+    pub(crate) async fn take_all(&self, config: &MysqlConfig) -> Result<(), EngineError> {
+        // Twice, as one variable may be the bound of another.
+        for name in config.parameters.keys().chain(config.parameters.keys()) {
+            self.take(config, name).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives one variable the value that a configuration has for it, or its default.
+    pub(crate) async fn take(&self, config: &MysqlConfig, name: &str) -> Result<(), EngineError> {
+        let mut outcome = self.outcome.lock().await;
+        outcome.refused.remove(name);
+        outcome.without_effect.remove(name);
+        let asked = config.parameters.get(name).map(String::as_str);
+        let follows = config.role.follows();
+        let ruled_out = match name {
+            READ_ONLY if follows && asked.is_some_and(|value| !is_on(value)) => {
+                Some("replicas and readers only read")
+            }
+            "collation_server" if !config.collation_fits() => {
+                Some("it is not a collation of character_set_server")
+            }
+            _ => None,
+        };
+        if let Some(why) = ruled_out {
+            outcome
+                .without_effect
+                .insert(name.to_owned(), why.to_owned());
+            return Ok(());
+        }
+        let is_of_role = (name == EVENT_SCHEDULER && follows)
+            || (name == READ_ONLY && (follows || outcome.is_full));
+        if is_of_role || LEFT_TO_A_START.contains(&name) {
+            return Ok(());
+        }
+        let set = self
+            .set_global(name, asked.or(default_of(self.flavour(), name)))
+            .await;
+        let is_given = set.as_ref().err().is_none_or(|error| {
+            error.mysql_code() == Some(SET_AT_START[0])
+                && outcome.started_with.get(name).map(String::as_str) == asked
+        });
+        if is_given
+            && let Some(asked) = asked
+            && let Some(present) = self.adjusted(name, asked).await?
+        {
+            outcome.without_effect.insert(
+                name.to_owned(),
+                format!("the engine uses {present} instead"),
+            );
+        }
+        let Err(error) = set else {
+            return Ok(());
+        };
+        match error.mysql_code() {
+            Some(code) if SET_AT_START.contains(&code) => {
+                outcome.set_at_start.insert(name.to_owned());
+            }
+            Some(LOCK_WAIT_TIMEOUT) | None => return Err(error),
+            Some(_) if asked.is_none() => {
+                tracing::debug!(name, %error, "a parameter that is no longer set has no default")
+            }
+            Some(UNKNOWN_VARIABLE) if name != INIT_CONNECT => {
+                outcome
+                    .without_effect
+                    .insert(name.to_owned(), LACKING.to_owned());
+            }
+            Some(_) => {
+                outcome.refused.insert(name.to_owned(), error.to_string());
+            }
+        }
+        Ok(())
+    }
+
+    async fn present(&self, name: &str) -> Result<Option<String>, EngineError> {
+        let variable = variable_name(self.flavour(), name);
+        let rows = self
+            .ask(DOING, &format!("SELECT CAST(@@GLOBAL.{variable} AS CHAR)"))
+            .await?;
+        Ok(rows.first().and_then(|row| row.get(0)).flatten())
+    }
+
+    /// The value that a server has chosen in place of the one that it was given.
+    async fn adjusted(&self, name: &str, asked: &str) -> Result<Option<String>, EngineError> {
+        // Character sets have several names.
+        if is_of_characters(name) {
+            return Ok(None);
+        }
+        let present = self.present(name).await?;
+        Ok(present.filter(|present| is_another(present, asked)))
+    }
+
+    async fn set_global(&self, name: &str, value: Option<&str>) -> Result<(), EngineError> {
+        let variable = variable_name(self.flavour(), name);
+        let Some(value) = value else {
+            return self
+                .run(DOING, &format!("SET GLOBAL {variable} = DEFAULT"))
+                .await;
+        };
+        let present = self.present(name).await?;
+        if present.is_some_and(|present| is_same(&present, value)) {
+            return Ok(());
+        }
+        let is_number = value.parse::<f64>().is_ok_and(f64::is_finite);
+        let set = match value {
+            _ if is_number || ["true", "false"].contains(&value.to_lowercase().as_str()) => {
+                value.to_owned()
+            }
+            _ => literal(value)?,
+        };
+        let set = format!("SET GLOBAL {variable} = {set}");
+        match name {
+            // Statements that fail there would lock every client out, and the followers too.
+            INIT_CONNECT if !value.is_empty() => self.ask_apart(DOING, &[value, &set]).await,
+            READ_ONLY => self.ask_apart(DOING, &[WAIT, &set]).await,
+            _ => self.run(DOING, &set).await,
+        }
+    }
+
+    /// Gives the server its time zone: it may not have known the name when it started.
+    pub(crate) async fn take_time_zone(&self) -> Result<(), EngineError> {
+        let config = self.config().await;
+        if config.parameters.contains_key(TIME_ZONE) {
+            self.take(&config, TIME_ZONE).await?;
+        }
+        Ok(())
+    }
+
+    /// How far the server has taken its parameters.
+    pub async fn settings_taken(&self) -> SettingsTaken {
+        let held = self.config.lock().await;
+        let outcome = self.outcome.lock().await;
+        let differs = |name: &String| held.parameters.get(name) != outcome.started_with.get(name);
+        let unfitting = outcome
+            .unfitting
+            .iter()
+            .map(|name| (name.clone(), LACKING.to_owned()));
+        SettingsTaken {
+            pending_restart: outcome.set_at_start.iter().any(differs),
+            refused: outcome.refused.clone(),
+            without_effect: unfitting.chain(outcome.without_effect.clone()).collect(),
+        }
+    }
+}
+
+/// Whether a variable that shows `present` has this value.
+fn is_same(present: &str, value: &str) -> bool {
+    present.eq_ignore_ascii_case(value)
+        || number(present).is_some_and(|present| Some(present) == number(value))
+}
+
+/// Whether a variable that shows `present` surely has not this value. Servers round numbers to their blocks, and spell lists in
+/// their own way.
+fn is_another(present: &str, value: &str) -> bool {
+    let is_word =
+        |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
+    match (number(present), number(value)) {
+        (Some(present), Some(value)) => (present - value).abs() > value.abs() / 10.0,
+        (None, None) => is_word(present) && is_word(value) && !present.eq_ignore_ascii_case(value),
+        _ => false,
+    }
+}
+
+fn number(text: &str) -> Option<f64> {
+    match text.to_lowercase().as_str() {
+        "on" | "true" => Some(1.0),
+        "off" | "false" => Some(0.0),
+        other => other.parse().ok(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_word_that_is_not_kept_and_a_far_number_are_other_values() {
+        for (present, asked) in [("DEFAULT", "INSTANT"), ("1024", "4096"), ("OFF", "1")] {
+            assert!(is_another(present, asked), "{present} for {asked}");
+        }
+    }
+
+    #[test]
+    fn another_spelling_and_a_rounded_number_are_not() {
+        for (present, asked) in [
+            ("ROW", "row"),
+            ("ON", "true"),
+            ("999424", "1000000"),
+            ("FILE,TABLE", "TABLE,FILE"),
+            ("READ-COMMITTED", "1"),
+        ] {
+            assert!(!is_another(present, asked), "{present} for {asked}");
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! The folder of one MySQL or MariaDB member.
+//!
+//! ```text
+//!   ROOT/my.cnf           rendered at each start and change
+//!   ROOT/init.sql         the administrator's account, run by the server at its start
+//!   ROOT/data/            the data folder; a mount of its own for a member of a cluster
+//!   ROOT/log-mirror/      a standby's mirror of its primary's binary log
+//!   ROOT/tmp/             temporary tables and files: nothing in it outlives the server
+//!   ROOT/tls/             certificates
+//!   ROOT/log/             the server's log, those of slow and of all queries (see `logs`)
+//! ```
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use quorate_engines::logs::EngineLog;
+use quorate_engines::measure::bytes_below;
+use quorate_engines::{
+    EngineAccount, EngineError, EngineFolder, TlsFiles, TlsPem, durable, strays,
+};
+
+use crate::flavour::Flavour;
+
+const SOCKET_NAME: &str = "mariadb.sock";
+/// What a MariaDB that follows notes of its source, in its data folder. MySQL has tables for that.
+const SOURCE_NOTES: [&str; 3] = ["master.info", "multi-master.info", "relay-log.info"];
+/// How the names of its relay logs, and of their list, begin: `relay_log` in the configuration.
+const RECEIVED: &str = "relay.";
+/// How the names of logs begin in the data folder: the binary log, InnoDB's, Aria's, and what was received.
+const LOGS: [&str; 5] = [
+    "binlog.",
+    "ib_logfile",
+    "#innodb_redo",
+    "aria_log.",
+    RECEIVED,
+];
+
+/// Whether any file in the databases of a data folder is one that is looked for. Blocks.
+pub(crate) fn any_table_file(
+    data: &Path,
+    is_found: fn(&Path) -> io::Result<bool>,
+) -> io::Result<bool> {
+    for database in fs::read_dir(data)? {
+        let database = database?;
+        if !database.file_type()?.is_dir() {
+            continue;
+        }
+        for file in fs::read_dir(database.path())? {
+            if is_found(&file?.path())? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Where one server keeps its files.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MysqlPaths {
+    folder: EngineFolder,
+}
+
+impl MysqlPaths {
+    /// The layout below `root`: lock, certificates and sockets lie where those of any other engine would. Touches nothing.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be
+    /// too long.
+    pub fn new(root: &Path, account: &EngineAccount) -> Result<MysqlPaths, EngineError> {
+        let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
+        Ok(MysqlPaths { folder })
+    }
+
+    pub(crate) fn folder(&self) -> &EngineFolder {
+        &self.folder
+    }
+
+    /// The member's folder.
+    #[must_use]
+    pub fn root(&self) -> &Path {
+        self.folder.root()
+    }
+
+    /// The server's data folder.
+    #[must_use]
+    pub fn data(&self) -> PathBuf {
+        self.root().join("data")
+    }
+
+    /// Bytes that the database takes: its tables and indexes, without its logs.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn data_bytes(&self) -> Result<u64, EngineError> {
+        let data = self.data();
+        // A database's folder has no point in its name, nor `#`.
+        let is_log = |path: &Path| {
+            let name = path.to_string_lossy();
+            LOGS.iter().any(|log| name.starts_with(log))
+        };
+        bytes_below(&data, is_log).map_err(EngineError::io(format!("measure {}", data.display())))
+    }
+
+    /// The server's configuration.
+    #[must_use]
+    pub fn config(&self) -> PathBuf {
+        self.root().join("my.cnf")
+    }
+
+    /// What the server runs at its start.
+    pub(crate) fn init_file(&self) -> PathBuf {
+        self.root().join("init.sql")
+    }
+
+    /// Where a standby mirrors its primary's binary log.
+    #[must_use]
+    pub fn log_mirror(&self) -> PathBuf {
+        self.root().join("log-mirror")
+    }
+
+    /// Temporary tables and files.
+    #[must_use]
+    pub fn tmp(&self) -> PathBuf {
+        self.root().join("tmp")
+    }
+
+    /// The server's log.
+    #[must_use]
+    pub fn log(&self) -> PathBuf {
+        EngineLog::Mariadb.below(self.root())
+    }
+
+    /// The server's Unix socket.
+    #[must_use]
+    pub fn socket(&self) -> PathBuf {
+        self.folder.socket().join(SOCKET_NAME)
+    }
+
+    /// What the server shows to its clients.
+    #[must_use]
+    pub fn server_tls(&self) -> TlsFiles {
+        self.folder.sql_server_tls()
+    }
+
+    /// What this member shows to the server that it follows.
+    #[must_use]
+    pub fn client_tls(&self) -> TlsFiles {
+        self.folder.tls("client")
+    }
+
+    /// Makes the folders, owned by `account`, and checks that it can reach them.
+    ///
+    /// # Errors
+    /// [`EngineError::Unreachable`] names the folder above that shuts the account out; [`EngineError::Io`].
+    pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
+        self.folder.prepare(account)
+    }
+
+    /// Writes both sets of certificates.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn write_tls(
+        &self,
+        account: &EngineAccount,
+        server: &TlsPem,
+        client: &TlsPem,
+    ) -> Result<(), EngineError> {
+        self.server_tls().write(account, server)?;
+        self.client_tls().write(account, client)
+    }
+
+    /// Whether a server can start on the data folder.
+    #[must_use]
+    pub fn holds_data(&self) -> bool {
+        self.data().join("ibdata1").is_file() && self.data().join("mysql").is_dir()
+    }
+
+    /// Makes ready for a start: no process of an earlier run, no socket, no temporary file. What was received from a source
+    /// goes, too, unless the server has answered for it.
+    pub(crate) async fn clear(
+        &self,
+        account: &EngineAccount,
+        flavour: Flavour,
+        has_answered: bool,
+    ) -> Result<(), EngineError> {
+        self.folder.prepare_socket(account)?;
+        strays::clear(&self.folder, &self.data(), &[]).await?;
+        if !has_answered || (flavour == Flavour::Mariadb && !self.knows_source()) {
+            self.forget_source().map_err(EngineError::io(format!(
+                "reset the replication source of {}",
+                self.data().display()
+            )))?;
+        }
+        self.empty_tmp(account)
+    }
+
+    /// Whether the server's notes of whom it followed are whole.
+    fn knows_source(&self) -> bool {
+        let read = |name| fs::read_to_string(self.data().join(name)).unwrap_or_default();
+        let received = read("relay-log.info");
+        let lines = received.lines().next().and_then(|first| first.parse().ok());
+        read("master.info").contains("END_MARKER")
+            && lines.is_some_and(|lines: usize| received.lines().count() >= lines)
+    }
+
+    /// Removes what the server noted of whom it followed, and what it had received and not applied. It is told anew whom to
+    /// follow, and asks for what its tables lack. A view of a server that followed somebody may have half of such a note, and
+    /// no order gets a server past that.
+    fn forget_source(&self) -> io::Result<()> {
+        for entry in fs::read_dir(self.data())? {
+            let entry = entry?;
+            let name = entry.file_name();
+            let name = name.to_string_lossy();
+            if SOURCE_NOTES.contains(&&*name) || name.starts_with(RECEIVED) {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn empty_tmp(&self, account: &EngineAccount) -> Result<(), EngineError> {
+        durable::remove_tree(&self.tmp())
+            .map_err(EngineError::io(format!("empty {}", self.tmp().display())))?;
+        account.make_private_dir(&self.tmp())
+    }
+}

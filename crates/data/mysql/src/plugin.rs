@@ -1,0 +1,441 @@
+//! The plugins that servers get: by one they answer what drivers of Aurora's ask them, by the other users come in with tokens.
+//! Their sources are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. MariaDB also gets
+//! `quorate_limits.c`, which keeps `SUPER` and `FILE` from users.
+//!
+//! This program carries them built. A server takes plugins from one folder alone: that one has links to all those of the
+//! installation beside ours. Each version of the server's program has to show once that it fits each of them: a plugin that does not fit could end every server at a client's question.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use quorate_engines::modules::{is_news, make_folder, write_file};
+use quorate_engines::{EngineError, durable, fnv1a};
+
+use crate::additions::own_folder;
+use crate::flavour::Flavour;
+use crate::install::MysqlVersion;
+use crate::paths::MysqlPaths;
+use crate::server::MysqlHost;
+use crate::tools::{option, run};
+
+/// One of them.
+struct Plugin {
+    /// Its file's name is how servers know it.
+    name: &'static str,
+    /// Empty where this program was built without a C compiler.
+    built: &'static [u8],
+    trial: Trial,
+    /// What there is not where it cannot be had.
+    loss: &'static str,
+}
+
+/// How it is seen that a plugin fits a version.
+enum Trial {
+    /// The server answers a question over a folder without data.
+    Answer {
+        /// Fails where the plugin was not loaded, and ends the program where that does not fit.
+        question: &'static str,
+        /// What the server is given for it.
+        option: &'static str,
+    },
+    /// The server checks by itself how a plugin is laid out, and has all that this one uses, by these names.
+    Names {
+        all: &'static [&'static [u8]],
+        /// Where there are any, one of these is enough.
+        one_of: &'static [&'static [u8]],
+    },
+}
+
+/// Also has a function (`first_statements`).
+pub(crate) const AURORA_FILE: &str = "quorate_aurora.so";
+/// Older ones of MySQL cannot be told to make a function that may be there.
+const AURORA_SINCE: MysqlVersion = MysqlVersion(8, 0, 29);
+
+static AURORA: Plugin = Plugin {
+    name: AURORA_FILE,
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_aurora.so")),
+    trial: Trial::Answer {
+        question: "SELECT server_id, session_id, last_update_timestamp FROM information_schema.replica_host_status;\n",
+        option: "--loose-aurora-members=one 1,two 2",
+    },
+    loss: "information_schema.replica_host_status, aurora_version and aurora_server_id",
+};
+static AURORA_OF_MYSQL: Plugin = Plugin {
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_aurora.so")),
+    trial: Trial::Names {
+        all: &[
+            b"_Z25schema_table_store_recordP3THDP5TABLE\0",
+            b"_ZN15Field_varstring5storeEPKcmPK12CHARSET_INFO\0",
+            b"_ZN33Field_temporal_with_date_and_time15store_timestampEPK10my_timeval\0",
+            b"_ZN5Field8set_nullEl\0",
+            b"builtin_innobase_plugin\0",
+            b"system_charset_info\0",
+            b"server_version\0",
+        ],
+        one_of: &[],
+    },
+    ..AURORA
+};
+static TOKENS: Plugin = Plugin {
+    name: "quorate_iam.so",
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_iam.so")),
+    trial: Trial::Answer {
+        question: "BEGIN NOT ATOMIC IF NOT EXISTS (SELECT 1 FROM information_schema.plugins WHERE plugin_name = \
+                   'AWSAuthenticationPlugin') THEN SIGNAL SQLSTATE '45000'; END IF; END;\n",
+        option: "--loose-awsauthenticationplugin-desk=1 one",
+    },
+    loss: "AWSAuthenticationPlugin",
+};
+static TOKENS_OF_MYSQL: Plugin = Plugin {
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_iam.so")),
+    trial: Trial::Names {
+        all: &[
+            b"_Z19thd_get_current_thdv\0",
+            b"_ZN16Protocol_classic7get_vioEv\0",
+            b"_Z8vio_typePK3Vio\0",
+            b"_Z19is_secure_transporti\0",
+            b"_Z21my_plugin_log_messagePPv16plugin_log_levelPKcz\0",
+        ],
+        one_of: &[
+            b"_ZN3THD20get_protocol_classicEv\0",
+            b"_ZNK3THD12get_vio_typeEv\0",
+        ],
+    },
+    ..TOKENS
+};
+
+/// The feature that is lost if MariaDB does not load [`LIMITS`].
+pub(crate) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from the master user";
+
+static LIMITS: Plugin = Plugin {
+    name: "quorate_limits.so",
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_limits.so")),
+    trial: Trial::Answer {
+        question: "BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR 1227 DO 0; SET GLOBAL general_log = 0; \
+                   SIGNAL SQLSTATE '45000'; END;\n",
+        option: "--rds-limits=FORCE",
+    },
+    loss: LIMITS_LOSS,
+};
+
+/// What of ours a server finds, and where.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Plugins {
+    flavour: Flavour,
+    /// With the installation's plugins, too.
+    pub(crate) folder: PathBuf,
+    /// Whether drivers of Aurora's are answered.
+    pub(crate) aurora: bool,
+    /// Whether users can come in with tokens.
+    pub(crate) tokens: bool,
+    /// Whether MariaDB keeps `SUPER` and `FILE` from users.
+    pub(crate) limits: bool,
+}
+
+impl Plugins {
+    /// The files that a server loads, as it is told them.
+    pub(crate) fn files(&self) -> String {
+        let files = self.all().map(|plugin| plugin.name);
+        files.collect::<Vec<_>>().join(";")
+    }
+
+    fn all(&self) -> impl Iterator<Item = &'static Plugin> {
+        let (aurora, tokens) = match self.flavour {
+            Flavour::Mariadb => (&AURORA, &TOKENS),
+            Flavour::Mysql => (&AURORA_OF_MYSQL, &TOKENS_OF_MYSQL),
+        };
+        let all = [
+            (self.aurora, aurora),
+            (self.tokens, tokens),
+            (self.limits, &LIMITS),
+        ];
+        all.into_iter()
+            .filter_map(|(has, plugin)| has.then_some(plugin))
+    }
+
+    /// The folder for the host's version: its name says what is in it.
+    fn place(self, host: &MysqlHost) -> Plugins {
+        let built: Vec<u8> = self
+            .all()
+            .flat_map(|plugin| plugin.built)
+            .copied()
+            .collect();
+        let server = match self.flavour {
+            Flavour::Mariadb => "mariadb",
+            Flavour::Mysql => "mysql",
+        };
+        let name = format!("{server}-{}-{:016x}", host.install.version, fnv1a(&built));
+        let folder = host.modules.join(name);
+        Plugins { folder, ..self }
+    }
+}
+
+/// Why users of a server cannot come in with tokens; none where they can. Runs the server's loader, but starts no server.
+#[must_use]
+pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
+    let plugin = match host.install.flavour {
+        Flavour::Mariadb => &TOKENS,
+        Flavour::Mysql => &TOKENS_OF_MYSQL,
+    };
+    plugin.check(host).err().map(|why| plugin.told(host, &why))
+}
+
+impl MysqlHost {
+    /// Why members of clusters lack what Aurora's drivers ask for; none where they have it. As [`lacks_tokens`], it starts no
+    /// server.
+    #[must_use]
+    pub fn lacks_aurora_tables(&self) -> Option<String> {
+        let plugin = match self.install.flavour {
+            Flavour::Mariadb => &AURORA,
+            Flavour::Mysql if self.install.version >= AURORA_SINCE => &AURORA_OF_MYSQL,
+            Flavour::Mysql => {
+                return Some(AURORA.told(self, &format!("they need MySQL {AURORA_SINCE}")));
+            }
+        };
+        plugin.check(self).err().map(|why| plugin.told(self, &why))
+    }
+}
+
+impl Plugin {
+    /// Checks all that can be seen without a server.
+    fn check(&self, host: &MysqlHost) -> Result<(), String> {
+        if self.built.is_empty() {
+            return Err(String::from(
+                "Quorate was built without a C compiler. Build it where `cc` is installed",
+            ));
+        }
+        if let Trial::Names { all, one_of } = self.trial {
+            let program = read_server(host)?;
+            all.iter().try_for_each(|name| has_name(&program, name))?;
+            let found = one_of.iter().map(|name| has_name(&program, name));
+            found.reduce(Result::or).unwrap_or(Ok(()))?;
+        }
+        let file = host
+            .modules
+            .join(format!("trial-{:08x}-{}", rand::random::<u32>(), self.name));
+        let tried = || {
+            make_folder(&host.modules)?;
+            write_file(&file, self.built)?;
+            let unmet = unmet_need(host, &file);
+            fs::remove_file(&file).and(unmet)
+        };
+        match tried().map_err(|e| format!("{}: {e}", file.display()))? {
+            Some(need) => Err(format!("its libraries cannot load the plugin: {need}")),
+            None => Ok(()),
+        }
+    }
+
+    fn told(&self, host: &MysqlHost, why: &str) -> String {
+        format!(
+            "{} {} runs without {}: {why}.",
+            host.install.flavour, host.install.version, self.loss
+        )
+    }
+}
+
+/// What the server's loader misses for a plugin, as `ldd` would say it: the server's C library may be older than ours. A server
+/// that is given such a plugin starts without it.
+fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
+    let (install, plugin) = (&host.install, plugin.to_string_lossy());
+    let (preload, server) = (
+        format!("LD_PRELOAD={plugin}"),
+        install.server.to_string_lossy(),
+    );
+    // The options are for a loader that does not trace, and runs the program.
+    let args = [
+        "LD_TRACE_LOADED_OBJECTS=1",
+        &preload,
+        &server,
+        "--no-defaults",
+        "--version",
+    ];
+    let said = install
+        .place
+        .command(Path::new("/usr/bin/env"), &args, &[&host.modules])
+        .output()?;
+    let said = String::from_utf8_lossy(&[said.stdout, said.stderr].concat()).into_owned();
+    let end = format!(" (required by {plugin})");
+    let unmet = said.lines().find_map(|line| line.strip_suffix(&end));
+    Ok(unmet.map(|line| line.rsplit(": ").next().unwrap_or(line).to_owned()))
+}
+
+/// One trial at a time: servers that start together want the same folder.
+static TRYING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+/// The plugins for the host's version, of which only members of clusters get all; none where none can be had. What cannot is
+/// said once.
+pub(crate) async fn provide(
+    host: &MysqlHost,
+    paths: &MysqlPaths,
+    is_clusters: bool,
+) -> Option<Plugins> {
+    let _one = TRYING.lock().await;
+    let flavour = host.install.flavour;
+    let with = |aurora: bool, tokens: bool, limits: bool| Plugins {
+        limits,
+        flavour,
+        folder: PathBuf::new(),
+        aurora,
+        tokens,
+    };
+    let found = with(
+        is_clusters
+            && (flavour == Flavour::Mariadb || host.install.version >= AURORA_SINCE)
+            && provide_one(host, paths, with(true, false, false)).await,
+        provide_one(host, paths, with(false, true, false)).await,
+        flavour == Flavour::Mariadb && provide_one(host, paths, with(false, false, true)).await,
+    );
+    let found = found.place(host);
+    if found.all().count() == 0 {
+        return None;
+    }
+    // Each has shown by itself that it fits.
+    if !found.folder.is_dir()
+        && let Err(error) = fill_whole(host, &found)
+    {
+        tracing::warn!(%error, "a server starts without Quorate's plugins");
+        return None;
+    }
+    Some(found)
+}
+
+/// Whether a plugin can be had. Its folder is there then.
+async fn provide_one(host: &MysqlHost, paths: &MysqlPaths, alone: Plugins) -> bool {
+    let alone = alone.place(host);
+    if alone.folder.is_dir() {
+        return true;
+    }
+    let Err(why) = make(host, paths, &alone).await else {
+        return true;
+    };
+    if is_news(&alone.folder) {
+        let loss: Vec<_> = alone.all().map(|plugin| plugin.loss).collect();
+        tracing::warn!(
+            "{} {} runs without {}: {why}",
+            host.install.flavour,
+            host.install.version,
+            loss.concat()
+        );
+    }
+    false
+}
+
+async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result<(), String> {
+    plugins.all().try_for_each(|plugin| plugin.check(host))?;
+    let trial = trial_of(plugins);
+    let failed = |e: io::Error| format!("{}: {e}", trial.display());
+    fill(host, &trial, plugins).map_err(failed)?;
+    for plugin in plugins.all() {
+        let fits = match plugin.trial {
+            Trial::Answer { question, option } => {
+                let answered = answers(host, paths, &trial, (plugin.name, question, option)).await;
+                answered.map_err(|e| e.to_string())
+            }
+            Trial::Names { .. } => Ok(()),
+        };
+        if fits.is_err() {
+            fs::remove_dir_all(&trial).map_err(failed)?;
+            return fits;
+        }
+    }
+    keep(&trial, &plugins.folder).map_err(failed)
+}
+
+fn fill_whole(host: &MysqlHost, plugins: &Plugins) -> io::Result<()> {
+    let trial = trial_of(plugins);
+    fill(host, &trial, plugins)?;
+    keep(&trial, &plugins.folder)
+}
+
+fn trial_of(plugins: &Plugins) -> PathBuf {
+    plugins
+        .folder
+        .with_extension(std::process::id().to_string())
+}
+
+fn keep(trial: &Path, folder: &Path) -> io::Result<()> {
+    fs::rename(trial, folder)?;
+    durable::sync_parent(folder)
+}
+
+/// Our plugins, and links to the installation's.
+fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
+    make_folder(&host.modules)?;
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    make_folder(folder)?;
+    let own = own_folder(host, "plugin-dir")?;
+    if let Some(own) = own {
+        for plugin in host.install.place.names(&own) {
+            symlink(own.join(&plugin), folder.join(&plugin))?;
+        }
+    }
+    for plugin in plugins.all() {
+        write_file(&folder.join(plugin.name), plugin.built)?;
+    }
+    Ok(())
+}
+
+/// Whether the server's program has these names.
+pub(crate) fn has_names(host: &MysqlHost, names: &[&[u8]]) -> Result<(), String> {
+    let program = read_server(host)?;
+    names.iter().try_for_each(|name| has_name(&program, name))
+}
+
+fn read_server(host: &MysqlHost) -> Result<Vec<u8>, String> {
+    let program = host.install.place.read(&host.install.server);
+    program.map_err(|e| e.to_string())
+}
+
+fn has_name(program: &[u8], name: &[u8]) -> Result<(), String> {
+    if memchr::memmem::find(program, name).is_some() {
+        return Ok(());
+    }
+    let name = String::from_utf8_lossy(name);
+    Err(format!(
+        "its program has no {}",
+        name.trim_end_matches('\0')
+    ))
+}
+
+/// Has the server's program answer a question over a folder without data.
+async fn answers(
+    host: &MysqlHost,
+    paths: &MysqlPaths,
+    plugins: &Path,
+    (name, question, trial_option): (&str, &str, &str),
+) -> Result<(), EngineError> {
+    let trial = paths.tmp().join("trial");
+    paths.empty_tmp(&host.account)?;
+    for folder in [trial.clone(), trial.join("mysql")] {
+        host.account.make_private_dir(&folder)?;
+    }
+    let asked = trial.join("question.sql");
+    host.account.write_private(&asked, question)?;
+    let mut command = ["/bin/sh", "-c", "exec \"$@\" <\"$0\""]
+        .map(Into::into)
+        .to_vec();
+    command.push(asked.into());
+    command.push(host.install.server.clone().into());
+    command.push("--no-defaults".into());
+    command.extend(host.install.options());
+    command.extend(
+        [
+            "--bootstrap",
+            "--skip-grant-tables",
+            "--innodb=OFF",
+            "--default-storage-engine=Aria",
+            "--plugin-maturity=stable",
+            trial_option,
+        ]
+        .map(Into::into),
+    );
+    command.push(format!("--plugin-load-add={}", name).into());
+    command.push(option("plugin-dir", plugins));
+    command.push(option("datadir", &trial));
+    command.push(option("tmpdir", &trial));
+    run(host, paths, "mariadbd-plugin-trial", command).await
+}

@@ -1,0 +1,151 @@
+//! The procedures that RDS has in the schema `mysql`, by which its users do what takes an administrator.
+//!
+//! What they configure is kept in a table, and the node has the server do it: so it outlives restarts and failovers.
+
+use quorate_engines::EngineError;
+
+use crate::flavour::Flavour;
+use crate::follow::{set_delay, text};
+use crate::running::RunningMysql;
+use crate::{ADMIN_USER, external};
+
+/// What can be configured, with AWS's names and descriptions, and the most that it takes.
+const CONFIGURATION: [(&str, &str, u32); 2] = [
+    (
+        RETENTION,
+        "binlog retention hours specifies the duration in hours before binary logs are automatically deleted.",
+        168,
+    ),
+    (
+        DELAY,
+        "target delay specifies replication delay in seconds between current instance and its future read-replica.",
+        86_400,
+    ),
+];
+pub(crate) const RETENTION: &str = "binlog retention hours";
+const DELAY: &str = "target delay";
+const TABLE: &str = "mysql.rds_configuration";
+
+/// The procedures with their parameters and bodies.
+///
+/// None leaves a session of a writer's unlogged, be it interrupted where it may: what that wrote later would be on one server.
+/// On MariaDB, `quorate_limits.c` lists the statements that need an administrator.
+const PROCEDURES: [(&str, &str); 9] = [
+    ("rds_kill(IN thread BIGINT)", "KILL CONNECTION thread"),
+    ("rds_kill_query(IN thread BIGINT)", "KILL QUERY thread"),
+    (
+        "rds_show_configuration()",
+        "SELECT name, value, description FROM mysql.rds_configuration",
+    ),
+    (
+        "rds_rotate_slow_log()",
+        "BEGIN IF @@GLOBAL.read_only THEN \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on the source: a read replica gets the change from there'; END IF; \
+         DROP TABLE IF EXISTS mysql.slow_log_backup; \
+         CREATE TABLE IF NOT EXISTS mysql.slow_log_next LIKE mysql.slow_log; \
+         RENAME TABLE mysql.slow_log TO mysql.slow_log_backup, mysql.slow_log_next TO mysql.slow_log; END",
+    ),
+    (
+        "rds_rotate_general_log()",
+        "BEGIN IF @@GLOBAL.read_only THEN \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Call this on the source: a read replica gets the change from there'; END IF; \
+         DROP TABLE IF EXISTS mysql.general_log_backup; \
+         CREATE TABLE IF NOT EXISTS mysql.general_log_next LIKE mysql.general_log; \
+         RENAME TABLE mysql.general_log TO mysql.general_log_backup, mysql.general_log_next TO mysql.general_log; END",
+    ),
+    (
+        "rds_innodb_buffer_pool_dump_now()",
+        "SET GLOBAL innodb_buffer_pool_dump_now = ON",
+    ),
+    (
+        "rds_innodb_buffer_pool_load_now()",
+        "SET GLOBAL innodb_buffer_pool_load_now = ON",
+    ),
+    (
+        "rds_innodb_buffer_pool_load_abort()",
+        "SET GLOBAL innodb_buffer_pool_load_abort = ON",
+    ),
+    // A follower's own settings are logged for nobody; its clients' connections end as it comes to lead. Its rows came with its
+    // source's, so both can be changed.
+    (
+        "rds_set_configuration(IN named VARCHAR(100), IN wanted BIGINT)",
+        "BEGIN \
+         IF NOT EXISTS (SELECT 1 FROM mysql.rds_configuration WHERE name = named) THEN \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Unknown parameter: CALL mysql.rds_show_configuration lists them'; \
+         END IF; \
+         IF wanted < 0 OR wanted > (SELECT most FROM mysql.rds_configuration WHERE name = named) THEN \
+           SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'The value is not valid for this parameter'; \
+         END IF; \
+         COMMIT; \
+         IF @@GLOBAL.read_only THEN SET SESSION sql_log_bin = 0; END IF; \
+         UPDATE mysql.rds_configuration SET value = wanted WHERE name = named; \
+         COMMIT; \
+         IF NOT @@SESSION.sql_log_bin THEN SET SESSION sql_log_bin = 1; END IF; \
+         END",
+    ),
+];
+
+/// Makes what is missing. A server that takes writes has to be asked.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineError> {
+    const DOING: &str = "create the procedures";
+    let known = "SELECT CAST(routine_name AS CHAR) AS name FROM information_schema.routines WHERE routine_schema = 'mysql'";
+    let known = server.ask(DOING, known).await?;
+    let known: Vec<String> = known.iter().filter_map(|row| row.get(0)).collect();
+    let is_known = |signature: &str| {
+        let name = signature.split('(').next().unwrap_or_default();
+        known.iter().any(|known| known == name)
+    };
+    let mut missing = external::procedures(server.flavour());
+    missing.extend(PROCEDURES.map(|(signature, body)| (signature.to_owned(), body.to_owned())));
+    if server.flavour() == Flavour::Mariadb {
+        let signature = String::from("rds_kill_query_id(IN query_id BIGINT)");
+        missing.push((signature, String::from("KILL QUERY ID query_id")));
+    }
+    missing.retain(|(signature, _)| !is_known(signature));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let table = format!(
+        "CREATE TABLE IF NOT EXISTS {TABLE} (name VARCHAR(100) NOT NULL PRIMARY KEY, value BIGINT, \
+         description VARCHAR(300) NOT NULL, most BIGINT NOT NULL) ENGINE = InnoDB"
+    );
+    server.run(DOING, &table).await?;
+    for (name, description, most) in CONFIGURATION {
+        let row =
+            format!("INSERT IGNORE INTO {TABLE} VALUES ('{name}', NULL, '{description}', {most})");
+        server.run(DOING, &row).await?;
+    }
+    for sql in external::TABLES {
+        server.run(DOING, sql).await?;
+    }
+    for (signature, body) in missing {
+        let make = format!(
+            "CREATE DEFINER = {ADMIN_USER}@localhost PROCEDURE mysql.{signature} SQL SECURITY DEFINER {body}"
+        );
+        server.run(DOING, &make).await?;
+    }
+    Ok(())
+}
+
+/// Has the server do what its users configured by procedure. Asks for nothing that is so already.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError> {
+    set_delay(server, configured(server, DELAY).await?).await
+}
+
+/// What users have set by `rds_set_configuration`; 0 where they have set nothing.
+pub(crate) async fn configured(server: &RunningMysql, name: &str) -> Result<u64, EngineError> {
+    let asked = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
+    let rows = match server.ask("read the users' configuration", &asked).await {
+        // An earlier version made the server, and it only follows; or somebody dropped the table.
+        Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(0),
+        rows => rows?,
+    };
+    let value = text(&rows, "value").and_then(|value| value.parse().ok());
+    Ok(value.unwrap_or(0))
+}

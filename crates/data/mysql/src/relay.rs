@@ -1,0 +1,205 @@
+//! Chooses the transactions of an archived binary log that a copy lacks, and writes them as relay logs for the server's applier.
+//!
+//! Invariants
+//! - A transaction is written whole or not at all, once, and in the order of the log.
+//! - Nothing is missing between the copy and what is written: each file must begin where the transactions so far end.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use quorate_base::UnixMillis;
+
+use crate::binlog::{
+    Event, LogReader, MAGIC, ONE_SEQUENCE, Transaction, previous, start_of_stream,
+};
+use crate::event_orders::EventOrders;
+use crate::gtid_set::GtidSet;
+
+/// What was archived of one copy's log. A promotion goes on in another copy's, which is the next leg.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct BinlogLeg {
+    /// Its files, in order.
+    pub files: Vec<BinlogFile>,
+    /// Whether it was archived after the moment of the restore. The log between the leg before and this one is then not at hand.
+    pub is_later: bool,
+    /// When its end was archived, where that is known.
+    pub archived_at: Option<UnixMillis>,
+}
+
+/// One file of an archived log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BinlogFile {
+    /// Where it lies.
+    pub path: PathBuf,
+    /// So much of it was archived before the moment of the restore. That counts whatever times it has: sessions may set their own.
+    pub early_bytes: u64,
+}
+
+/// Where a replay ends.
+#[derive(Debug, Clone)]
+pub(crate) enum Until {
+    /// At a moment; without one, at the log's end.
+    Moment(Option<UnixMillis>),
+    /// Before the first transaction that is not in the set.
+    Seen(GtidSet),
+}
+
+/// The relay logs that bring a copy to a moment.
+#[derive(Debug)]
+pub(crate) struct Relay {
+    folder: PathBuf,
+    /// What the files' names begin with.
+    stem: &'static str,
+    /// The times of transactions that came after the moment, in the present leg.
+    late_us: Range<u64>,
+    /// The transactions that may be written, where not the time decides.
+    seen: Option<GtidSet>,
+    /// The names of the files, in order.
+    pub(crate) files: Vec<String>,
+    /// The transactions that the copy has once they are applied.
+    pub(crate) reached: GtidSet,
+    /// How many of them end with a rollback, after changes that none undoes. MariaDB's applier does not always count these.
+    pub(crate) rollbacks: u64,
+    pub(crate) events: EventOrders,
+}
+
+/// Why a file was left.
+#[derive(Debug, PartialEq, Eq)]
+enum Left {
+    ForNextFile,
+    ForNextLeg,
+    AtMoment,
+}
+
+impl Relay {
+    /// Writes the relay logs for a copy that has the transactions `has` into `folder`, and removes each file of `legs` that is used
+    /// up. Blocks.
+    pub(crate) fn write(
+        (folder, stem): (&Path, &'static str),
+        legs: &[BinlogLeg],
+        has: GtidSet,
+        until: Until,
+    ) -> io::Result<Relay> {
+        let (to, seen) = match until {
+            Until::Moment(to) => (to, None),
+            Until::Seen(seen) => (None, Some(seen)),
+        };
+        let mut relay = Relay {
+            folder: folder.to_owned(),
+            stem,
+            late_us: 0..0,
+            seen,
+            files: Vec::new(),
+            reached: has,
+            rollbacks: 0,
+            events: EventOrders::default(),
+        };
+        let previous_of =
+            |file: Option<&BinlogFile>| file.map(|file| previous(&file.path)).transpose();
+        for (at, leg) in legs.iter().enumerate() {
+            // A leader that died may have logged what its successor never got, or what it undid itself at its next start.
+            relay.late_us = late_us(to, leg.archived_at);
+            let of_leg = previous_of(leg.files.first().filter(|_| leg.is_later))?;
+            if of_leg.is_some_and(|before| !relay.reached.covers(&before)) {
+                break;
+            }
+            let of_next_leg = previous_of(legs.get(at + 1).and_then(|next| next.files.first()))?;
+            for (at, file) in leg.files.iter().enumerate() {
+                let of_next_file = previous_of(leg.files.get(at + 1))?;
+                let added = relay.add(file, of_next_file.as_ref(), of_next_leg.as_ref());
+                let name = file.path.file_name().unwrap_or_default().display();
+                let left = added.map_err(|e| io::Error::new(e.kind(), format!("{name}: {e}")))?;
+                fs::remove_file(&file.path)?;
+                match left {
+                    Left::ForNextFile => {}
+                    Left::ForNextLeg => break,
+                    Left::AtMoment => return Ok(relay),
+                }
+            }
+        }
+        Ok(relay)
+    }
+
+    /// Writes what counts of one file as one relay log. The next file and the next leg say which transactions they follow.
+    fn add(
+        &mut self,
+        file: &BinlogFile,
+        of_next_file: Option<&GtidSet>,
+        of_next_leg: Option<&GtidSet>,
+    ) -> io::Result<Left> {
+        let mut log = LogReader::open(&file.path)?;
+        let name = format!("{}.{:06}", self.stem, self.files.len() + 1);
+        let path = self.folder.join(&name);
+        let mut out = BufWriter::with_capacity(1 << 20, File::create(&path)?);
+        out.write_all(&MAGIC)?;
+        let (mut is_wanted, mut has_any) = (false, false);
+        let left = loop {
+            match log.next_event()? {
+                None => break Left::ForNextFile,
+                Some(Event::Previous(before)) if !self.reached.covers(&before) => {
+                    return Err(io::Error::other("transactions before it are missing"));
+                }
+                Some(Event::Format { .. } | Event::Previous(_)) => log.copy_event(&mut out)?,
+                Some(Event::Begin(begun)) => {
+                    let lacks = |set: &GtidSet| !set.contains(&begun.server, begun.number);
+                    is_wanted = !self.reached.contains(&begun.server, begun.number);
+                    let is_late =
+                        log.position() >= file.early_bytes && self.late_us.contains(&begun.time_us);
+                    if of_next_leg.is_some_and(lacks) {
+                        break Left::ForNextLeg;
+                    } else if of_next_file.is_some_and(lacks) {
+                        break Left::ForNextFile;
+                    } else if is_wanted && (is_late || self.seen.as_ref().is_some_and(lacks)) {
+                        break Left::AtMoment;
+                    } else if is_wanted {
+                        if !has_any && begun.server != ONE_SEQUENCE {
+                            // Without it MySQL 8.4 removes a last file that begins with a change outside InnoDB, as if torn.
+                            out.write_all(&start_of_stream())?;
+                        }
+                        self.count(&begun);
+                        has_any = true;
+                        log.copy_event(&mut out)?;
+                    }
+                }
+                Some(Event::Change) if is_wanted => {
+                    if let Some(statement) = log.statement()? {
+                        self.rollbacks += u64::from(statement.text == b"ROLLBACK");
+                        self.events.note(&statement);
+                    }
+                    log.copy_event(&mut out)?;
+                }
+                Some(Event::Change | Event::Note) => {}
+            }
+        };
+        out.flush()?;
+        if has_any {
+            self.files.push(name);
+        } else {
+            fs::remove_file(path)?;
+        }
+        Ok(left)
+    }
+
+    fn count(&mut self, begun: &Transaction) {
+        // MariaDB's position stands for all below it.
+        let first = if begun.server == ONE_SEQUENCE {
+            1
+        } else {
+            begun.number
+        };
+        self.reached.add(&begun.server, (first, begun.number));
+    }
+}
+
+/// MariaDB's whole seconds make a moment within a second include all of that second, and one at its start none of it. A time long
+/// after the log was archived is one that a session has set, and says nothing.
+fn late_us(to: Option<UnixMillis>, archived_at: Option<UnixMillis>) -> Range<u64> {
+    const ARCHIVING_MAX_MS: u64 = 60_000;
+    let us = |ms: Option<u64>| ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000));
+    us(to.map(|to| to.0))..us(archived_at.map(|at| at.0.saturating_add(ARCHIVING_MAX_MS)))
+}
+
+#[cfg(test)]
+mod tests;

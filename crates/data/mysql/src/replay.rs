@@ -1,0 +1,235 @@
+//! Bringing a copy to a moment by the binary log that was archived after it.
+//!
+//! The server's own applier does it, from relay logs, as on a follower. A client that is fed the log as text cannot: it splits
+//! transactions, stops at statements that failed halfway on the source, and has a limit of size.
+
+use std::fs;
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_engines::{Checksums, EngineError, blocking, durable};
+
+use crate::archiving::logged_by;
+use crate::binlog::ONE_SEQUENCE;
+use crate::config::{MysqlConfig, MysqlRole, Pair};
+use crate::events::wake_events;
+use crate::flavour::Flavour;
+use crate::follow::{pass_cascade, sequence, text};
+use crate::gtid_set::GtidSet;
+use crate::install::MysqlVersion;
+use crate::relay::{BinlogLeg, Relay, Until};
+use crate::running::RunningMysql;
+use crate::server::MysqlServer;
+
+pub(crate) const START_MAX: Duration = Duration::from_secs(3_600);
+pub(crate) const STOP_MAX: Duration = Duration::from_secs(600);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+const DOING: &str = "replay the binary log";
+/// What the servers call the relay logs of the channel `restore`. A channel of its own meets no note that came with the copy.
+const RELAY_STEM: &str = "relay-restore";
+/// Each file of MySQL's log starts the clock of its parallel applier anew. An earlier one stops there with error 1755.
+const PARALLEL_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
+
+/// The statements and columns of that channel.
+struct Channel {
+    /// Followed by the first file and its position.
+    change: &'static str,
+    changed: &'static str,
+    start: &'static str,
+    status: &'static str,
+    running: &'static str,
+    state: &'static str,
+    end: [&'static str; 2],
+}
+
+/// Its source is never contacted: only the applier is started.
+const OF_MARIADB: Channel = Channel {
+    change: "CHANGE MASTER 'restore' TO MASTER_HOST = 'localhost', MASTER_USE_GTID = no,",
+    changed: "",
+    start: "START SLAVE 'restore' SQL_THREAD",
+    status: "SHOW SLAVE 'restore' STATUS",
+    running: "Slave_SQL_Running",
+    state: "Slave_SQL_Running_State",
+    end: ["STOP SLAVE 'restore'", "RESET SLAVE 'restore' ALL"],
+};
+const OF_MYSQL: Channel = Channel {
+    change: "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'localhost',",
+    changed: "FOR CHANNEL 'restore'",
+    start: "START REPLICA SQL_THREAD FOR CHANNEL 'restore'",
+    status: "SHOW REPLICA STATUS FOR CHANNEL 'restore'",
+    running: "Replica_SQL_Running",
+    state: "Replica_SQL_Running_State",
+    end: [
+        "STOP REPLICA FOR CHANNEL 'restore'",
+        "RESET REPLICA ALL FOR CHANNEL 'restore'",
+    ],
+};
+
+impl MysqlServer {
+    /// Brings a copy to the state of a moment by what was archived of the logs that follow it; without a moment it gets all. The
+    /// files of `legs` are used up. No server runs on the copy before or afterwards, and it is durable when this returns.
+    ///
+    /// # Errors
+    /// As [`MysqlServer::launch`] and `RunningMysql::wait_ready`; [`EngineError::Io`] when the log has a gap or is damaged;
+    /// [`EngineError::Replay`] when it does not fit the data.
+    pub async fn replay(
+        &self,
+        config: MysqlConfig,
+        admin_password: &str,
+        legs: Vec<BinlogLeg>,
+        to: Option<UnixMillis>,
+    ) -> Result<(), EngineError> {
+        self.replay_until(config, admin_password, legs, Until::Moment(to))
+            .await
+    }
+
+    /// As [`MysqlServer::replay`], to the moment of checksums.
+    ///
+    /// # Errors
+    /// As [`MysqlServer::replay`].
+    pub async fn replay_to_checksums(
+        &self,
+        config: MysqlConfig,
+        admin_password: &str,
+        legs: Vec<BinlogLeg>,
+        sums: &Checksums,
+    ) -> Result<(), EngineError> {
+        let seen = parse_transactions(self.host().install.flavour, &sums.seen);
+        self.replay_until(config, admin_password, legs, Until::Seen(seen))
+            .await
+    }
+
+    async fn replay_until(
+        &self,
+        mut config: MysqlConfig,
+        admin_password: &str,
+        legs: Vec<BinlogLeg>,
+        until: Until,
+    ) -> Result<(), EngineError> {
+        config.role = MysqlRole::Writer {
+            // A copy whose replay is cut short is thrown away.
+            doublewrite: false,
+            in_order: false,
+            // What it applies goes into its own log, which says where later transactions are numbered from.
+            replicates: true,
+            pair: Pair::Apart,
+        };
+        let running = self.launch(config, admin_password).await?;
+        running.wait_ready(START_MAX).await?;
+        let (data, has) = (self.paths().data(), transactions_of(&running).await?);
+        let relay = blocking(move || Relay::write((&data, RELAY_STEM), &legs, has, until)).await;
+        let relay = relay.map_err(EngineError::io("read the archived log"))?;
+        if !relay.files.is_empty() {
+            self.list_relay_logs(&relay)?;
+            apply(&running, &relay).await?;
+            // The applier holds every event that it creates or alters as one that must not run.
+            wake_events(&running, &relay.events).await?;
+        }
+        running.process().stop(STOP_MAX).await?;
+        let data = self.paths().data();
+        blocking(move || durable::sync_below(&data))
+            .await
+            .map_err(EngineError::io(DOING))
+    }
+
+    fn list_relay_logs(&self, relay: &Relay) -> Result<(), EngineError> {
+        let (data, mut index) = (self.paths().data(), String::new());
+        for name in &relay.files {
+            let given = self.account().chown(&data.join(name));
+            given.map_err(EngineError::io(DOING))?;
+            index.extend(["./", name, "\n"]);
+        }
+        let list = data.join(format!("{RELAY_STEM}.index"));
+        self.account().write_private(&list, &index)
+    }
+}
+
+/// Has the server apply the relay logs to their end.
+async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> {
+    let channel = match server.flavour() {
+        Flavour::Mariadb => OF_MARIADB,
+        Flavour::Mysql => OF_MYSQL,
+    };
+    if server.flavour() == Flavour::Mysql && server.version() < PARALLEL_SINCE {
+        server
+            .run(DOING, "SET GLOBAL replica_parallel_workers = 0")
+            .await?;
+    }
+    let (change, first, changed) = (channel.change, &relay.files[0], channel.changed);
+    let data = server.paths().data();
+    let sizes = || -> Vec<_> {
+        let size = |name| fs::metadata(data.join(name)).ok().map(|file| file.len());
+        relay.files.iter().map(size).collect()
+    };
+    let written = sizes();
+    for sql in [
+        "SET GLOBAL sync_binlog = 0, GLOBAL innodb_flush_log_at_trx_commit = 0",
+        &format!("{change} RELAY_LOG_FILE = '{first}', RELAY_LOG_POS = 4 {changed}"),
+    ] {
+        server.run(DOING, sql).await?;
+    }
+    // MySQL cuts off what it takes for torn, and its applier would then wait for ever.
+    if sizes().iter().zip(&written).any(|(now, then)| now < then) {
+        let why = String::from("the server has discarded a part of it");
+        return Err(EngineError::Replay { why });
+    }
+    server.run(DOING, channel.start).await?;
+    while !has_applied(server, &channel, relay).await? {
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    for sql in channel.end {
+        server.ask_within(STOP_MAX, DOING, sql).await?;
+    }
+    Ok(())
+}
+
+async fn has_applied(
+    server: &RunningMysql,
+    channel: &Channel,
+    relay: &Relay,
+) -> Result<bool, EngineError> {
+    let status = server.ask_within(START_MAX, DOING, channel.status).await?;
+    let get = |column| text(&status, column).unwrap_or_default();
+    if get(channel.running) != "Yes" {
+        if pass_cascade(server, channel.start).await? {
+            return Ok(false);
+        }
+        let why = format!("error {}: {}", get("Last_SQL_Errno"), get("Last_SQL_Error"));
+        return Err(EngineError::Replay { why });
+    }
+    let has_read_all = get(channel.state).contains("has read all relay log");
+    let mut has = transactions_of(server).await?;
+    match server.flavour() {
+        // Its workers may still be busy when all is read.
+        Flavour::Mysql => Ok(has.covers(&relay.reached)),
+        Flavour::Mariadb if !has_read_all => Ok(false),
+        Flavour::Mariadb => {
+            has.add(
+                ONE_SEQUENCE,
+                (1, has.last_of(ONE_SEQUENCE) + relay.rollbacks),
+            );
+            let why =
+                String::from("the server has read all of it, and lacks some of its transactions");
+            has.covers(&relay.reached)
+                .then_some(true)
+                .ok_or(EngineError::Replay { why })
+        }
+    }
+}
+
+/// The transactions that a server has logged.
+pub(crate) async fn transactions_of(server: &RunningMysql) -> Result<GtidSet, EngineError> {
+    let asked = server.ask_within(START_MAX, DOING, logged_by(server.flavour()));
+    let logged = text(&asked.await?, "at").unwrap_or_default();
+    Ok(parse_transactions(server.flavour(), &logged))
+}
+
+/// Reads MySQL's set of transactions, or MariaDB's position.
+pub(crate) fn parse_transactions(flavour: Flavour, text: &str) -> GtidSet {
+    if flavour == Flavour::Mysql {
+        return GtidSet::parse(text);
+    }
+    let mut set = GtidSet::default();
+    set.add(ONE_SEQUENCE, (1, sequence(text).unwrap_or(0)));
+    set
+}

@@ -1,0 +1,357 @@
+//! A running server: watched, asked, told to change.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use mysql_async::Row;
+use quorate_engines::{EngineAccount, EngineError, EngineProcess, ExitKind, durable, millis};
+use tokio::sync::Mutex;
+
+use crate::additions::Additions;
+use crate::admin::{AdminConnection, literal};
+use crate::config::{EVENT_SCHEDULER, MysqlConfig, MysqlRole};
+use crate::error::mysql_error;
+use crate::event_orders::EventOrders;
+use crate::events::wake_events;
+use crate::external::Applying;
+use crate::flavour::Flavour;
+use crate::install::{MysqlInstall, MysqlVersion};
+use crate::log_retention::Started;
+use crate::look_through::LookedThrough;
+use crate::own_accounts::{AccountWatch, AdminAccount};
+use crate::parameter_names::READ_ONLY;
+use crate::parameters::Outcome;
+use crate::paths::MysqlPaths;
+use crate::repair::repair_tables;
+use crate::standby::{NO_SUCH_THREAD, waits};
+use crate::unrepeatable::DIFFERS;
+use crate::{ADMIN_USER, memory_tables};
+
+/// The pause between two looks at a server grows from the first to the second.
+const LOOK_PAUSE_MIN: Duration = Duration::from_millis(5);
+const LOOK_PAUSE_MAX: Duration = Duration::from_millis(50);
+
+/// How long a server that is to stop may take to end its commits and send its followers away.
+const QUIET_MAX: Duration = Duration::from_secs(1);
+
+/// A started server. Dropping it kills what it runs.
+#[derive(Debug)]
+pub struct RunningMysql {
+    process: EngineProcess,
+    install: MysqlInstall,
+    paths: MysqlPaths,
+    account: EngineAccount,
+    pub(crate) config: Mutex<MysqlConfig>,
+    pub(crate) additions: Additions,
+    pub(crate) outcome: Mutex<Outcome>,
+    started: Started,
+    /// Whether it started as a follower with MEMORY tables.
+    lacks_memory_rows: bool,
+    admin: AdminConnection,
+    /// Whether it has what the server that it should follow lacks.
+    stray: AtomicBool,
+    /// For questions about the binary log: they wait while commits wait for a standby, and nothing else may wait with them.
+    log_admin: AdminConnection,
+    account_watch: AccountWatch,
+    /// For statements that a follower applies with another result than its source.
+    looked_through: Mutex<Option<LookedThrough>>,
+    /// The last attempt to follow a server outside.
+    applying: Mutex<Option<Applying>>,
+}
+
+/// The condition for the connections of users.
+fn of_clients() -> String {
+    format!(
+        "user NOT IN ('{ADMIN_USER}', 'system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%'"
+    )
+}
+
+impl RunningMysql {
+    /// The server's process.
+    #[must_use]
+    pub fn process(&self) -> &EngineProcess {
+        &self.process
+    }
+
+    pub(crate) fn adopt(
+        process: EngineProcess,
+        install: MysqlInstall,
+        paths: MysqlPaths,
+        account: EngineAccount,
+        (config, outcome, additions, started): (MysqlConfig, Outcome, Additions, Started),
+        lacks_memory_rows: bool,
+        (admin, admin_password): (AdminAccount, &str),
+    ) -> RunningMysql {
+        let flavour = install.flavour;
+        let first = AdminConnection::new(flavour, &paths.socket(), admin_password);
+        let connection = || first.another();
+        RunningMysql {
+            admin: connection(),
+            log_admin: connection(),
+            account_watch: AccountWatch::new(admin, connection()),
+            outcome: Mutex::new(outcome),
+            config: Mutex::new(config),
+            additions,
+            started,
+            looked_through: Mutex::new(None),
+            lacks_memory_rows,
+            process,
+            install,
+            paths,
+            account,
+            stray: AtomicBool::new(false),
+            applying: Mutex::new(None),
+        }
+    }
+
+    /// A session of the administrator for what takes long, or holds locks.
+    pub(crate) fn session(&self) -> AdminConnection {
+        self.admin.another()
+    }
+
+    /// Writes an option file with which a tool comes in as the administrator.
+    pub(crate) fn write_account(&self, file: &Path) -> Result<(), EngineError> {
+        self.account.write_private(file, &self.admin.option_file())
+    }
+
+    pub(crate) fn account(&self) -> &EngineAccount {
+        &self.account
+    }
+
+    pub(crate) fn looked_through(&self) -> &Mutex<Option<LookedThrough>> {
+        &self.looked_through
+    }
+
+    pub(crate) fn account_watch(&self) -> &AccountWatch {
+        &self.account_watch
+    }
+
+    pub(crate) fn started(&self) -> Started {
+        self.started
+    }
+
+    pub(crate) fn applying(&self) -> &Mutex<Option<Applying>> {
+        &self.applying
+    }
+
+    pub(crate) fn note_stray(&self, stray: bool) {
+        self.stray.store(stray, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_stray(&self) -> bool {
+        self.stray.load(Ordering::Relaxed)
+    }
+
+    /// Which of the two it is.
+    pub(crate) fn flavour(&self) -> Flavour {
+        self.install.flavour
+    }
+
+    pub(crate) fn version(&self) -> MysqlVersion {
+        self.install.version
+    }
+
+    /// Stops the server in order and waits for its end.
+    ///
+    /// # Errors
+    /// As [`EngineProcess::stop`].
+    pub async fn stop(&self, within: Duration) -> Result<ExitKind, EngineError> {
+        match tokio::time::timeout(QUIET_MAX, self.quiet_down()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::debug!(%error, "a server stops in the middle of its work"),
+            Err(_) => tracing::debug!("a server does not answer the request to stop"),
+        }
+        self.process.stop(within).await
+    }
+
+    /// Ends what would hold a stop up.
+    async fn quiet_down(&self) -> Result<(), EngineError> {
+        const DOING: &str = "prepare a stop";
+        let has_standby = waits(self).await?;
+        if has_standby {
+            // A server that stops hears its standby no more, and waits for ever for the commits that wait for it. This returns once
+            // there are none.
+            self.run(DOING, "SET GLOBAL read_only = 1").await?;
+        }
+        // A MySQL with followers waits up to eight seconds for idle clients. Followers go on from where they are.
+        match self.flavour() {
+            Flavour::Mariadb => Ok(()),
+            Flavour::Mysql if has_standby => self.run(DOING, "SET GLOBAL offline_mode = ON").await,
+            Flavour::Mysql => {
+                self.end_connections(DOING, "command LIKE 'Binlog Dump%'")
+                    .await
+            }
+        }
+    }
+
+    /// The member's folder.
+    #[must_use]
+    pub fn paths(&self) -> &MysqlPaths {
+        &self.paths
+    }
+
+    /// The configuration that the server was last given.
+    pub async fn config(&self) -> MysqlConfig {
+        self.config.lock().await.clone()
+    }
+
+    /// Waits until the server has recovered and lets the administrator in. A follower has repaired its tables then.
+    ///
+    /// # Errors
+    /// [`EngineError::ExitedEarly`], [`EngineError::NoSpace`], [`EngineError::PortInUse`] when it ended;
+    /// [`EngineError::NotReady`] after `within` (it still runs then); [`EngineError::Mysql`] when it refuses the
+    /// administrator.
+    pub async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
+        let since = Instant::now();
+        let mut pause = LOOK_PAUSE_MIN;
+        loop {
+            if let Some(kind) = self.process.exit() {
+                return Err(self.process.explain_end(&kind));
+            }
+            let left = within.saturating_sub(since.elapsed());
+            match tokio::time::timeout(left, self.admin.connect()).await {
+                Ok(Ok(())) => {
+                    let config = self.config().await;
+                    self.take_all(&config).await?;
+                    if config.role.follows() {
+                        memory_tables::forget_dropped(self).await?;
+                        repair_tables(self).await?;
+                    }
+                    return Ok(());
+                }
+                Ok(Err(error @ mysql_async::Error::Server(_))) => {
+                    return Err(mysql_error("connect as the administrator")(error));
+                }
+                // It does not listen yet, or hangs up as it ends.
+                Ok(Err(_)) => {}
+                Err(_) => {
+                    return Err(EngineError::NotReady {
+                        waited_ms: millis(since.elapsed()),
+                        phase: String::from("it does not answer yet"),
+                        log_tail: self.process.last_words(),
+                    });
+                }
+            }
+            tokio::time::sleep(pause).await;
+            pause = (pause * 2).min(LOOK_PAUSE_MAX);
+        }
+    }
+
+    /// Has a server that follows nobody any more take writes.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
+    pub async fn lead(&self) -> Result<(), EngineError> {
+        let mut held = self.config.lock().await;
+        let doing = "take writes";
+        self.end_clients(doing).await?;
+        let answers = self.flavour().word("rpl_semi_sync_slave_enabled");
+        self.run(doing, &format!("SET GLOBAL {answers} = 0"))
+            .await?;
+        // Its own values are the right ones from here on.
+        durable::remove(&self.paths.data().join(DIFFERS)).map_err(EngineError::io(doing))?;
+        if self.lacks_memory_rows {
+            memory_tables::empty_all(self).await?;
+        }
+        if let MysqlRole::Writer { replicates, .. } = &mut held.role {
+            *replicates = false;
+        }
+        self.outcome.lock().await.is_full = false;
+        self.take(&held, READ_ONLY).await?;
+        wake_events(self, &EventOrders::default()).await?;
+        self.take(&held, EVENT_SCHEDULER).await
+    }
+
+    /// Ends the connections of clients, as a promotion does at AWS: a session may have been told to log nothing while that was
+    /// right.
+    async fn end_clients(&self, doing: &str) -> Result<(), EngineError> {
+        self.end_connections(doing, &of_clients()).await
+    }
+
+    /// Whether a user is connected.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`].
+    pub async fn has_clients(&self) -> Result<bool, EngineError> {
+        let found = format!(
+            "SELECT 1 FROM information_schema.processlist WHERE {} LIMIT 1",
+            of_clients()
+        );
+        Ok(!self.ask("look for clients", &found).await?.is_empty())
+    }
+
+    /// Ends the connections for which a condition holds.
+    async fn end_connections(&self, doing: &str, condition: &str) -> Result<(), EngineError> {
+        let found = format!(
+            "SELECT CAST(id AS CHAR) FROM information_schema.processlist WHERE {condition}"
+        );
+        for row in self.ask(doing, &found).await? {
+            let (id,): (String,) = mysql_async::from_row(row);
+            match self.run(doing, &format!("KILL {id}")).await {
+                // It has gone by itself.
+                Err(error) if error.mysql_code() == Some(NO_SUCH_THREAD) => {}
+                killed => killed?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells the server who the cluster's members are.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Parameter`], [`EngineError::Io`].
+    pub async fn tell_members(&self, members: &str) -> Result<(), EngineError> {
+        let mut held = self.config.lock().await;
+        let mut wanted = held.clone();
+        let told = wanted
+            .aurora
+            .as_mut()
+            .filter(|told| told.members != members);
+        let plugins = self.additions.plugins.as_ref();
+        let Some(told) = told.filter(|_| plugins.is_some_and(|p| p.aurora)) else {
+            return Ok(());
+        };
+        members.clone_into(&mut told.members);
+        let text = wanted.render(self.flavour(), &self.paths, &self.additions)?;
+        let sql = format!("SET GLOBAL aurora_members = {}", literal(members)?);
+        self.run("publish the list of members", &sql).await?;
+        self.account.write_private(&self.paths.config(), &text)?;
+        *held = wanted;
+        Ok(())
+    }
+
+    /// The rows of one statement of the administrator.
+    pub(crate) async fn ask(&self, doing: &str, sql: &str) -> Result<Vec<Row>, EngineError> {
+        self.admin.ask(doing, sql).await
+    }
+
+    /// As `ask`, of a statement that may run for longer.
+    pub(crate) async fn ask_within(
+        &self,
+        within: Duration,
+        doing: &str,
+        sql: &str,
+    ) -> Result<Vec<Row>, EngineError> {
+        self.admin.ask_within(within, doing, sql).await
+    }
+
+    /// As `ask`, about the binary log.
+    pub(crate) async fn ask_log(&self, doing: &str, sql: &str) -> Result<Vec<Row>, EngineError> {
+        self.log_admin.ask(doing, sql).await
+    }
+
+    /// Statements of the administrator in a session of their own.
+    pub(crate) async fn ask_apart(
+        &self,
+        doing: &str,
+        statements: &[&str],
+    ) -> Result<(), EngineError> {
+        self.admin.ask_apart(doing, statements).await
+    }
+
+    /// One statement of the administrator.
+    pub(crate) async fn run(&self, doing: &str, sql: &str) -> Result<(), EngineError> {
+        self.ask(doing, sql).await.map(drop)
+    }
+}

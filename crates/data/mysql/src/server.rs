@@ -1,0 +1,201 @@
+//! Starts a server on a member's folder.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use quorate_engines::guard::{GuardProgram, Signal};
+use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits, View};
+
+use crate::additions::Additions;
+use crate::admin::plain_session;
+use crate::config::MysqlConfig;
+use crate::flavour::Flavour;
+use crate::install::MysqlInstall;
+use crate::log_retention::Started;
+use crate::own_accounts::AdminAccount;
+use crate::parameter_names::fitting;
+use crate::parameters::Outcome;
+use crate::paths::MysqlPaths;
+use crate::running::RunningMysql;
+use crate::writes::UNLOGGED;
+use crate::{memory_tables, plugin};
+
+/// The installation, account and guard that all MySQL or MariaDB servers of a node share.
+#[derive(Debug, Clone)]
+pub struct MysqlHost {
+    /// The programs.
+    pub install: MysqlInstall,
+    /// The account that the servers run as.
+    pub account: EngineAccount,
+    /// The guard process that the node starts the programs through.
+    pub guard: GuardProgram,
+    /// Where what servers get beside their installations is.
+    pub modules: PathBuf,
+}
+
+impl MysqlHost {
+    /// The programs' view of the file system: of the host the member's folder, its socket's, and what servers get beside
+    /// their installations.
+    pub(crate) fn view(&self, paths: &MysqlPaths) -> View {
+        let [folder, socket] = paths.folder().shown();
+        let MysqlInstall {
+            place,
+            server,
+            installer,
+            ..
+        } = &self.install;
+        place.view(&[server, installer], &[folder, socket, &self.modules])
+    }
+}
+
+/// One member's server, running or not.
+#[derive(Debug, Clone)]
+pub struct MysqlServer {
+    host: MysqlHost,
+    paths: MysqlPaths,
+    limits: Limits,
+}
+
+impl MysqlServer {
+    /// A server on `paths`. Touches nothing.
+    #[must_use]
+    pub fn new(host: MysqlHost, paths: MysqlPaths, limits: Limits) -> MysqlServer {
+        MysqlServer {
+            host,
+            paths,
+            limits,
+        }
+    }
+
+    /// The member's folder.
+    #[must_use]
+    pub fn paths(&self) -> &MysqlPaths {
+        &self.paths
+    }
+
+    /// The account that the server runs as.
+    pub(crate) fn account(&self) -> &EngineAccount {
+        &self.host.account
+    }
+
+    /// The server's installation, account and guard.
+    pub(crate) fn host(&self) -> &MysqlHost {
+        &self.host
+    }
+
+    /// Starts the server and returns while it may still recover. The configuration is written; processes and files of an
+    /// earlier run are cleared away. The administrator comes in with `admin_password` until the server ends: letters and
+    /// digits that nobody can guess.
+    ///
+    /// # Errors
+    /// [`EngineError::DataUnusable`], [`EngineError::AlreadyServed`], [`EngineError::Parameter`],
+    /// [`EngineError::ExitedEarly`] when the program could not be started at all, [`EngineError::Io`].
+    pub async fn launch(
+        &self,
+        config: MysqlConfig,
+        admin_password: &str,
+    ) -> Result<RunningMysql, EngineError> {
+        let (paths, account) = (&self.paths, &self.host.account);
+        if !paths.holds_data() {
+            return Err(EngineError::DataUnusable {
+                data: paths.data(),
+                why: String::from("there is no database in it"),
+            });
+        }
+        let flavour = self.host.install.flavour;
+        let (parameters, unfitting) =
+            fitting((flavour, self.host.install.version), config.parameters);
+        let config = MysqlConfig {
+            parameters,
+            ..config
+        };
+        let outcome = Outcome::at_start(&config, unfitting);
+        let answers = config.role.answers();
+        paths.clear(account, flavour, answers).await?;
+        let additions = Additions::provide(&self.host, paths, config.aurora.is_some()).await;
+        paths.empty_tmp(account)?;
+        let text = config.render(flavour, paths, &additions)?;
+        account.write_private(&paths.config(), &text)?;
+        let lacks_rows = config.role.follows()
+            && memory_tables::has_memory_tables(&paths.data())
+                .map_err(EngineError::io("look for MEMORY tables"))?;
+        let admin = AdminAccount::new(flavour, admin_password);
+        let first = first_statements(flavour, &additions, &admin, lacks_rows);
+        account.write_private(&paths.init_file(), &first)?;
+        if flavour == Flavour::Mysql {
+            let identity = format!("[auto]\nserver-uuid={}\n", uuid(config.server_id));
+            account.write_private(&paths.data().join("auto.cnf"), &identity)?;
+        }
+        let mut defaults = OsString::from("--defaults-file=");
+        defaults.push(paths.config());
+        let mut command: Vec<OsString> = Vec::new();
+        if let Some(module) = &additions.in_step {
+            let mut preload = OsString::from("LD_PRELOAD=");
+            preload.push(module);
+            command.extend(["/usr/bin/env".into(), preload]);
+        }
+        command.extend([self.host.install.server.clone().into(), defaults]);
+        command.extend(self.host.install.options());
+        if lacks_rows {
+            command.extend(memory_tables::options(flavour));
+        }
+        let started = Started::now(&paths.data());
+        let process = EngineProcess::launch(Launch {
+            guard: &self.host.guard,
+            account,
+            folder: paths.folder(),
+            command,
+            data: paths.data(),
+            log: paths.log(),
+            limits: &self.limits,
+            lease: None,
+            listen: config.listen,
+            stop: Signal::Terminate,
+            view: self.host.view(paths),
+        });
+        let process = process.await?;
+        Ok(RunningMysql::adopt(
+            process,
+            self.host.install.clone(),
+            paths.clone(),
+            account.clone(),
+            (config, outcome, additions, started),
+            lacks_rows,
+            (admin, admin_password),
+        ))
+    }
+}
+
+/// The `server_uuid` of a MySQL server: its followers know it by that, and its GTIDs begin with it. Its data folder may be
+/// a copy of
+/// another server's.
+pub(crate) fn uuid(server_id: u32) -> String {
+    format!("00000000-0000-4000-8000-0000{server_id:08x}")
+}
+
+/// The statements that the server runs before it accepts connections. Nothing of it is logged for followers: each has its own.
+fn first_statements(
+    flavour: Flavour,
+    additions: &Additions,
+    admin: &AdminAccount,
+    lacks_memory_rows: bool,
+) -> String {
+    let mut statements = format!(
+        "{UNLOGGED};\n{};\n{};\n",
+        plain_session(flavour),
+        admin.statements().join(";\n")
+    );
+    if additions.plugins.as_ref().is_some_and(|p| p.aurora) {
+        // The function stays in the server's memory when its row is gone, and a dump has nothing of it.
+        let function = format!(
+            "CREATE FUNCTION IF NOT EXISTS aurora_version RETURNS STRING SONAME '{}';\n\
+             DELETE FROM mysql.func WHERE name = 'aurora_version';\n",
+            plugin::AURORA_FILE
+        );
+        statements.push_str(&function);
+    }
+    if lacks_memory_rows {
+        statements.push_str(&memory_tables::open_all(flavour));
+    }
+    statements
+}

@@ -1,0 +1,207 @@
+//! MySQL and MariaDB behind the traits that services call.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use quorate_engines::{
+    Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
+    SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+};
+use rand::RngCore;
+
+use crate::{
+    MysqlUpgrade, PasswordHash, RunningMysql, follow_state, go_on_alone, is_log_read_by_users,
+    keep_up, set_master_password, temporary, wait_for_standby,
+};
+
+/// Bytes of the administrator's password, which each start makes anew.
+const ADMIN_PASSWORD_BYTES: usize = 24;
+
+/// A password for the administrator of a server, until that ends.
+#[must_use]
+pub fn admin_password() -> String {
+    let mut bytes = [0; ADMIN_PASSWORD_BYTES];
+    rand::rng().fill_bytes(&mut bytes);
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[async_trait]
+impl SqlServer for RunningMysql {
+    fn process(&self) -> &EngineProcess {
+        self.process()
+    }
+
+    async fn address(&self) -> SocketAddr {
+        self.config().await.listen
+    }
+
+    async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
+        self.wait_ready(within).await
+    }
+
+    async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError> {
+        match mode {
+            StopMode::Fast => self.stop(within).await,
+            StopMode::Immediate => Ok(self.process().kill().await),
+        }
+    }
+
+    async fn reload_certificates(&self) -> Result<(), EngineError> {
+        // Neither statement is logged for followers.
+        let reload = match self.flavour() {
+            super::Flavour::Mariadb => "FLUSH LOCAL SSL",
+            super::Flavour::Mysql => "ALTER INSTANCE RELOAD TLS",
+        };
+        self.run("reload the certificates", reload).await
+    }
+
+    async fn settings_taken(&self) -> Result<SettingsTaken, EngineError> {
+        Ok(self.settings_taken().await)
+    }
+
+    async fn keep_up(&self, master_user: &str) -> Result<(), EngineError> {
+        keep_up(self, master_user).await
+    }
+
+    async fn set_master_password(&self, user: &str, verifier: &str) -> Result<(), EngineError> {
+        set_master_password(self, user, &PasswordHash::parse(verifier)?).await
+    }
+
+    async fn keep_password_users(&self) -> Result<(), EngineError> {
+        // A user is made for one or the other.
+        Ok(())
+    }
+
+    fn guards_commits(&self) -> bool {
+        true
+    }
+
+    async fn cancel(&self, _packet: &[u8]) -> Result<bool, EngineError> {
+        // Its protocol has no such requests.
+        Ok(false)
+    }
+
+    async fn activity(&self) -> Result<Activity, EngineError> {
+        super::activity::read(self).await
+    }
+
+    async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {
+        temporary::measure(self).await
+    }
+
+    async fn end_spilling_sessions(&self, _bytes_max: u64) -> Result<usize, EngineError> {
+        temporary::end_working_sessions(self).await
+    }
+
+    async fn log_bytes_held_by_users(&self) -> Result<u64, EngineError> {
+        super::log_retention::retained_bytes(self).await
+    }
+
+    async fn is_streaming(&self) -> Result<bool, EngineError> {
+        Ok(follow_state(self)
+            .await?
+            .is_some_and(|state| state.streaming))
+    }
+
+    async fn wait_for_standby(
+        &self,
+        _name: &str,
+        is_promised: bool,
+        within: Duration,
+    ) -> Result<(), EngineError> {
+        let waits = wait_for_standby(self, within).await;
+        if waits.is_err() && !is_promised {
+            go_on_alone(self).await?;
+        }
+        waits
+    }
+
+    async fn go_on_alone(&self, _within: Duration) -> Result<(), EngineError> {
+        go_on_alone(self).await
+    }
+
+    async fn send_rest(&self, _within: Duration) -> Result<(), EngineError> {
+        // A stop in order could answer commits that no standby has.
+        Ok(())
+    }
+
+    async fn warning_for_log_readers(&self) -> Result<Option<&'static str>, EngineError> {
+        const POSITIONS: &str = "The new primary has a binary log of its own: clients that keep a file and a position must \
+            go on by GTID, or copy the data anew";
+        Ok(is_log_read_by_users(self).await?.then_some(POSITIONS))
+    }
+
+    async fn gather_statistics(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    async fn checksums(
+        &self,
+        from: Option<Rotation>,
+        deadline: Instant,
+    ) -> Result<Checksums, EngineError> {
+        self.checksums(from, deadline).await
+    }
+
+    async fn ended(&self, copy: &str) -> Result<String, EngineError> {
+        Ok(self.mark(copy).await?.1)
+    }
+
+    async fn mark(&self, copy: &str) -> Result<(LogPlace, String), EngineError> {
+        let end = self.log_end(copy).await?;
+        let ended = format!("{} {}", end.file, end.position);
+        Ok((LogPlace::Mariadb(end), ended))
+    }
+
+    async fn log_between(
+        &self,
+        after: &LogPlace,
+        end: &LogPlace,
+        bytes_max: u64,
+    ) -> Result<Logged<LogPlace>, EngineError> {
+        let (LogPlace::Mariadb(after), LogPlace::Mariadb(end)) = (after, end) else {
+            return Err(LogPlace::of_another_engine());
+        };
+        Ok(self
+            .logged(after, end, bytes_max)
+            .await?
+            .ending(LogPlace::Mariadb))
+    }
+
+    async fn release_archived(&self, _archived: &LogPlace) -> Result<(), EngineError> {
+        // `keep_logs` is told how long to keep it.
+        Ok(())
+    }
+
+    fn unarchived_bytes(&self, archived: &LogPlace, _end: &LogPlace) -> Result<u64, EngineError> {
+        match archived {
+            LogPlace::Mariadb(archived) => self.held_back_bytes(archived),
+            LogPlace::Postgres(_) => Ok(0),
+        }
+    }
+}
+
+/// A server of the later version, with the server whose data it is for.
+pub struct MysqlUpgradeTool {
+    /// The later one.
+    pub tool: MysqlUpgrade,
+    /// The server that runs on the data.
+    pub server: Arc<RunningMysql>,
+}
+
+#[async_trait]
+impl UpgradeTool for MysqlUpgradeTool {
+    async fn check(&self) -> Result<(), EngineError> {
+        self.tool.check(&self.server).await
+    }
+
+    async fn before_stop(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    async fn bring_over(&self) -> Result<(), EngineError> {
+        self.tool.bring_over(&admin_password()).await
+    }
+}

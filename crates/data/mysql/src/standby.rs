@@ -1,0 +1,266 @@
+//! A writer whose commits wait until a standby has them: the servers' own semi-synchronous replication, without its time limit.
+//!
+//! Invariants
+//! - Only one life of a standby may answer. Each comes with an account of its own, and those of others are gone.
+//! - Once the barrier has passed, the standby has received every earlier commit, and each later one before its client hears
+//!   of it.
+//!
+//! As long as a writer *listens*, a commit waits for a moment at most, and none does while the follower is behind: A server asks
+//! for an answer only where the follower gets what was written last. So an answer says that it has caught up.
+
+use std::time::Duration;
+
+use mysql_async::Row;
+use quorate_engines::{EngineError, fnv1a, millis};
+
+use crate::accounts::make_certified;
+use crate::admin::literal;
+use crate::flavour::Flavour;
+use crate::running::RunningMysql;
+
+/// What all accounts of standbys begin with.
+const USER_PREFIX: &str = "rdsstandby_";
+/// How long a commit waits in all: ten years, in milliseconds.
+pub(crate) const FOREVER_MS: &str = "315360000000";
+/// The most that MySQL takes: seven weeks. A writer that has lost its node for so long is long dead.
+pub(crate) const MYSQL_FOREVER_MS: &str = "4294967295";
+/// How long a commit may wait for a follower that may still be far behind.
+const LISTEN_MS: &str = "100";
+const ONCE_MAX: Duration = Duration::from_millis(200);
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// What the writer asks a standby by, as at AWS. A row, as a commit that is undone takes all that was logged after it along, and
+/// nothing but rows can be undone.
+const HEARTBEATS: &str = "CREATE TABLE IF NOT EXISTS mysql.rds_heartbeat2 (id INT NOT NULL PRIMARY KEY, value BIGINT) \
+    ENGINE = InnoDB";
+const PROBE: &str =
+    "INSERT INTO mysql.rds_heartbeat2 VALUES (1, 1) ON DUPLICATE KEY UPDATE value = value + 1";
+/// Codes for a thread, and a table, that is not there.
+pub(crate) const NO_SUCH_THREAD: u16 = 1094;
+pub(crate) const NO_SUCH_TABLE: u16 = 1146;
+
+/// The account by which one life of a standby follows.
+#[must_use]
+pub fn standby_user(life: &str) -> String {
+    format!("{USER_PREFIX}{:016x}", fnv1a(life.as_bytes()))
+}
+
+/// What a writer sees of its standby.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct StandbyState {
+    /// Whether it is connected.
+    pub connected: bool,
+    /// How many answers have come.
+    pub answers: u64,
+    /// Whether commits wait at this moment.
+    pub awaited: bool,
+    /// How many commits have not been waited for to the end.
+    pub alone: u64,
+}
+
+/// Lets one life of a standby follow, and nobody else's: what others have open ends. True when something changed.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
+pub async fn admit_standby(
+    server: &RunningMysql,
+    user: &str,
+    subject: &str,
+) -> Result<bool, EngineError> {
+    const DOING: &str = "create the standby's account";
+    let known = format!("SELECT User FROM mysql.user WHERE User LIKE '{USER_PREFIX}%'");
+    let known: Vec<String> = names(&server.ask(DOING, &known).await?);
+    let mut changed = false;
+    if !known.iter().any(|known| known == user) {
+        make_certified(server, user, subject).await?;
+        changed = true;
+    }
+    for other in known.iter().filter(|known| *known != user) {
+        let drop = format!("DROP USER IF EXISTS {}@'%'", literal(other)?);
+        server.run(DOING, &drop).await?;
+        changed = true;
+    }
+    let connected = format!(
+        "SELECT CAST(id AS CHAR) FROM information_schema.processlist WHERE user LIKE '{USER_PREFIX}%' AND user <> {}",
+        literal(user)?
+    );
+    for thread in names(&server.ask(DOING, &connected).await?) {
+        match server.run(DOING, &format!("KILL {thread}")).await {
+            // It has gone by itself.
+            Err(error) if error.mysql_code() == Some(NO_SUCH_THREAD) => {}
+            killed => killed?,
+        }
+        changed = true;
+    }
+    Ok(changed)
+}
+
+/// What the writer sees of its standby.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn standby_state(server: &RunningMysql) -> Result<StandbyState, EngineError> {
+    let seen = Counters::read(server).await?;
+    Ok(StandbyState {
+        connected: seen.followers > 0,
+        answers: seen.answers,
+        awaited: seen.waiting > 0,
+        alone: seen.alone,
+    })
+}
+
+/// Asks the standby for an answer, which comes once it has everything.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn listen_to_standby(server: &RunningMysql) -> Result<(), EngineError> {
+    set(server, LISTEN_MS, true).await?;
+    probe(server).await
+}
+
+/// Makes a commit that the standby answers for. Clients may wait for one: see `in_step`.
+///
+/// # Errors
+/// [`EngineError::Mysql`].
+pub async fn commit_once(server: &RunningMysql) -> Result<(), EngineError> {
+    briefly(probe(server)).await
+}
+
+/// Does not wait long for a write: the node alone ends a wait for a standby that is gone. The server goes on with it by itself.
+pub(crate) async fn briefly(
+    write: impl Future<Output = Result<(), EngineError>>,
+) -> Result<(), EngineError> {
+    let asked = tokio::time::timeout(ONCE_MAX, write);
+    asked.await.unwrap_or(Ok(()))
+}
+
+/// A commit of our own. Its table is missing at first, and whenever a user drops it.
+async fn probe(server: &RunningMysql) -> Result<(), EngineError> {
+    const DOING: &str = "ask the standby";
+    match server.run(DOING, PROBE).await {
+        Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => {
+            server.run(DOING, HEARTBEATS).await?;
+            server.run(DOING, PROBE).await
+        }
+        asked => asked,
+    }
+}
+
+/// Has every commit wait for the standby, and returns when that holds for all that were made before, too.
+///
+/// # Errors
+/// [`EngineError::Mysql`]; [`EngineError::Timeout`] after `within`. Commits may wait then: see [`go_on_alone`].
+pub async fn wait_for_standby(server: &RunningMysql, within: Duration) -> Result<(), EngineError> {
+    let passed = tokio::time::timeout(within, pass_barrier(server)).await;
+    passed.unwrap_or_else(|_| {
+        Err(EngineError::Timeout {
+            doing: String::from("wait for the standby"),
+            waited_ms: millis(within),
+        })
+    })
+}
+
+async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
+    if !waits(server).await? {
+        // A server waits from when it is told to; while it only listens, it may be a long time until it does.
+        let forever = forever(server);
+        set(server, forever, false).await?;
+        set(server, forever, true).await?;
+    }
+    loop {
+        let before = Counters::read(server).await?;
+        probe(server).await?;
+        let after = Counters::read(server).await?;
+        // A commit that did not wait to the end may have been the probe, or one before it.
+        if after.is_on && after.alone == before.alone {
+            return Ok(());
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Has no commit wait any more.
+///
+/// # Errors
+/// [`EngineError::Mysql`], [`EngineError::Timeout`].
+pub async fn go_on_alone(server: &RunningMysql) -> Result<(), EngineError> {
+    set(server, LISTEN_MS, false).await
+}
+
+async fn set(server: &RunningMysql, wait_ms: &str, on: bool) -> Result<(), EngineError> {
+    let doing = "set how long commits wait for the standby";
+    let (timeout, enabled) = variables(server);
+    let limit = format!("SET GLOBAL {timeout} = {wait_ms}");
+    server.run(doing, &limit).await?;
+    let on = if on { "ON" } else { "OFF" };
+    server
+        .run(doing, &format!("SET GLOBAL {enabled} = {on}"))
+        .await
+}
+
+fn forever(server: &RunningMysql) -> &'static str {
+    match server.flavour() {
+        Flavour::Mariadb => FOREVER_MS,
+        Flavour::Mysql => MYSQL_FOREVER_MS,
+    }
+}
+
+/// What the variables are called that say how long commits wait, and whether they do.
+fn variables(server: &RunningMysql) -> (&'static str, &'static str) {
+    let flavour = server.flavour();
+    (
+        flavour.word("rpl_semi_sync_master_timeout"),
+        flavour.word("rpl_semi_sync_master_enabled"),
+    )
+}
+
+/// Whether every commit waits already.
+pub(crate) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
+    let (timeout, enabled) = variables(server);
+    let asked = format!(
+        "SELECT 'yes' FROM DUAL WHERE @@GLOBAL.{enabled} = 1 AND @@GLOBAL.{timeout} = {}",
+        forever(server)
+    );
+    let rows = server.ask("query the standby's status", &asked).await?;
+    Ok(!rows.is_empty())
+}
+
+/// What a server counts of commits that wait.
+#[derive(Debug, Default)]
+struct Counters {
+    is_on: bool,
+    followers: u64,
+    answers: u64,
+    waiting: u64,
+    /// Commits that nobody answered for.
+    alone: u64,
+}
+
+impl Counters {
+    async fn read(server: &RunningMysql) -> Result<Counters, EngineError> {
+        let (prefix, answers) = match server.flavour() {
+            Flavour::Mariadb => ("Rpl_semi_sync_master_", "get_ack"),
+            // It counts the commits that were answered for.
+            Flavour::Mysql => ("Rpl_semi_sync_source_", "yes_tx"),
+        };
+        let ask = format!("SHOW GLOBAL STATUS LIKE '{prefix}%'");
+        let rows = server.ask("query the standby's status", &ask).await?;
+        let mut counters = Counters::default();
+        for row in rows {
+            let (name, value): (String, String) = mysql_async::from_row(row);
+            let number = || value.parse().unwrap_or_default();
+            match name.trim_start_matches(prefix) {
+                "status" => counters.is_on = value == "ON",
+                "clients" => counters.followers = number(),
+                "wait_sessions" => counters.waiting = number(),
+                "no_tx" => counters.alone = number(),
+                name if name == answers => counters.answers = number(),
+                _ => {}
+            }
+        }
+        Ok(counters)
+    }
+}
+
+fn names(rows: &[Row]) -> Vec<String> {
+    rows.iter().filter_map(|row| row.get(0)).collect()
+}

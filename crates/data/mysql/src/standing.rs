@@ -1,0 +1,132 @@
+//! The settings that stand for every server of a flavour.
+
+use crate::config::EVENT_SCHEDULER;
+use crate::flavour::Flavour;
+use crate::standby::{FOREVER_MS, MYSQL_FOREVER_MS};
+
+/// Bytes of InnoDB's pages.
+const PAGE_BYTES: &str = "16384";
+pub(crate) const CHARACTER_SET: &str = "utf8mb4";
+
+/// The plugins that a server loads, with semicolons after each.
+pub(crate) const LOADED: &str = "plugin_load_add";
+/// MariaDB has semi-synchronous replication built in. The last one copies the data for snapshots.
+const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;mysql_clone.so;";
+
+type Settings = &'static [(&'static str, &'static str)];
+
+/// What cannot be changed.
+const OWNED: Settings = &[
+    // In the first binary log after a start a server looks for what it has to commit or roll back: short ones are read fast.
+    ("max_binlog_size", "64M"),
+    ("innodb_page_size", PAGE_BYTES),
+    // A server removes old logs as it starts, however long it was off. `log_retention` sets the age once it runs.
+    ("binlog_expire_logs_seconds", "0"),
+    ("log_bin", "binlog"),
+    ("log_bin_index", "binlog.index"),
+    ("relay_log", "relay"),
+    ("relay_log_index", "relay.index"),
+    ("skip_name_resolve", "ON"),
+    // Outside of the data folder: nothing in it is worth to be kept.
+    ("innodb_temp_data_file_path", "../tmp/ibtmp1:12M:autoextend"),
+];
+
+const OF_MARIADB: Settings = &[
+    ("binlog_format", "ROW"),
+    ("gtid_domain_id", "0"),
+    ("gtid_strict_mode", "ON"),
+    ("innodb_checksum_algorithm", "full_crc32"),
+    ("plugin_maturity", "stable"),
+    ("skip_slave_start", "ON"),
+    // See `standby`.
+    ("rpl_semi_sync_master_timeout", FOREVER_MS),
+    ("rpl_semi_sync_master_wait_no_slave", "ON"),
+    ("rpl_semi_sync_master_wait_point", "AFTER_SYNC"),
+    // A standby that is promoted first tries to say goodbye to its primary, which may be paused. 0 would be for ever.
+    ("rpl_semi_sync_slave_kill_conn_timeout", "1"),
+    // A follower that hears nothing for so long asks anew.
+    ("slave_net_timeout", "10"),
+    ("symbolic_links", "OFF"),
+    ("log_warnings", "2"),
+    // What a follower applies has hashes of passwords in it, the master user's too.
+    ("log_disabled_statements", "slave,sp"),
+    ("log_slow_disabled_statements", "slave,sp"),
+    ("feedback", "OFF"),
+    ("old_passwords", "0"),
+    // Passwords are set by their hashes, which a policy that users have installed cannot judge.
+    ("strict_password_validation", "OFF"),
+    // Since 11.4 a server keeps every binary log until a follower has come, which a cluster without readers never sees. Older
+    // ones pass over what is `loose` and unknown to them.
+    ("loose_slave_connections_needed_for_purge", "0"),
+];
+
+const OF_MYSQL: Settings = &[
+    ("gtid_mode", "ON"),
+    ("enforce_gtid_consistency", "ON"),
+    ("skip_replica_start", "ON"),
+    (LOADED, OF_MYSQL_LOADED),
+    ("rpl_semi_sync_source_timeout", MYSQL_FOREVER_MS),
+    ("rpl_semi_sync_source_wait_no_replica", "ON"),
+    ("rpl_semi_sync_source_wait_point", "AFTER_SYNC"),
+    ("replica_net_timeout", "10"),
+    // The protocol of the X plugin has a port of its own.
+    ("mysqlx", "OFF"),
+    // What older clients log in with: 8.0 makes accounts of that kind, as at AWS, 8.4 has it and does not load it by itself.
+    (
+        "loose_default_authentication_plugin",
+        "mysql_native_password",
+    ),
+    ("loose_mysql_native_password", "ON"),
+];
+
+/// What stands unless a parameter says otherwise.
+const DEFAULTS: Settings = &[
+    ("character_set_server", CHARACTER_SET),
+    // As MySQL has it.
+    (EVENT_SCHEDULER, "ON"),
+    ("innodb_buffer_pool_size", "134217728"),
+    // Rows are logged, so what a function does is too, whatever it says of itself. Otherwise only a superuser makes triggers.
+    ("log_bin_trust_function_creators", "ON"),
+];
+
+const DEFAULTS_OF_MYSQL: Settings = &[
+    // Clients load files of their own, as in MariaDB.
+    ("local_infile", "ON"),
+    // As before 9.6. Otherwise 9.7 does not cascade the deletion in a REPLACE while its followers do, and so they lose rows.
+    ("loose_innodb_native_foreign_keys", "ON"),
+    // As at AWS. MySQL's own default takes some 200 MB.
+    ("performance_schema", "OFF"),
+];
+
+/// The plugins of its installation that a server loads.
+pub(crate) fn loaded(flavour: Flavour) -> &'static str {
+    match flavour {
+        Flavour::Mariadb => "",
+        Flavour::Mysql => OF_MYSQL_LOADED,
+    }
+}
+
+/// What a server has whatever its parameters say.
+pub(crate) fn owned(flavour: Flavour) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let own = match flavour {
+        Flavour::Mariadb => OF_MARIADB,
+        Flavour::Mysql => OF_MYSQL,
+    };
+    OWNED.iter().chain(own).copied()
+}
+
+/// What a server has unless a parameter says otherwise.
+pub(crate) fn defaults(flavour: Flavour) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let own = match flavour {
+        Flavour::Mariadb => &[][..],
+        Flavour::Mysql => DEFAULTS_OF_MYSQL,
+    };
+    DEFAULTS.iter().chain(own).copied()
+}
+
+/// What a parameter has when it is set no more; none where that is the server's own.
+pub(crate) fn default_of(flavour: Flavour, name: &str) -> Option<&'static str> {
+    let mut all = defaults(flavour);
+    all.find(|(known, _)| *known == name)
+        .map(|(_, value)| value)
+}

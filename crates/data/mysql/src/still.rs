@@ -1,0 +1,183 @@
+//! A copy of a running server's data as it is at one moment: the server stands still until the copy is whole.
+//!
+//! What a server writes before it stands is as if it had crashed then: one that is started on the copy recovers from that.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use quorate_engines::{EngineError, blocking, make_open_dir};
+
+use crate::admin::{AdminConnection, identifier};
+use crate::binlog::log_files;
+use crate::copy::{add_log, is_log};
+use crate::flavour::Flavour;
+use crate::running::RunningMysql;
+use crate::standby::NO_SUCH_TABLE;
+use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
+
+/// How long a server may take to stand still: its threads finish what the kernel does for them.
+const STAND_MAX: Duration = Duration::from_secs(10);
+const LOOK_EVERY: Duration = Duration::from_millis(1);
+
+/// A server that stands still until this is dropped.
+struct Standing(Pid);
+
+impl Standing {
+    fn begin(pid: Pid) -> io::Result<Standing> {
+        kill(pid, Signal::SIGSTOP)?;
+        let standing = Standing(pid);
+        let since = Instant::now();
+        while !stands(pid)? {
+            if since.elapsed() > STAND_MAX {
+                return Err(io::Error::other("the server did not pause"));
+            }
+            std::thread::sleep(LOOK_EVERY);
+        }
+        Ok(standing)
+    }
+}
+
+impl Drop for Standing {
+    fn drop(&mut self) {
+        // A server that has ended meanwhile needs no such word.
+        let _ = kill(self.0, Signal::SIGCONT);
+    }
+}
+
+/// Whether every thread of a process is stopped.
+fn stands(pid: Pid) -> io::Result<bool> {
+    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+        let stat = fs::read_to_string(thread?.path().join("stat"))?;
+        // The state stands after the name, which may have parentheses in it.
+        let state = stat
+            .rsplit_once(") ")
+            .and_then(|(_, rest)| rest.chars().next());
+        if state != Some('T') {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+impl RunningMysql {
+    /// Copies the data folder to `to`. Clients wait meanwhile.
+    pub(crate) async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
+        let (from, to) = (self.paths().data(), to.to_path_buf());
+        let pid = self.process().pid().and_then(|pid| i32::try_from(pid).ok());
+        let gone = || EngineError::NotRunning {
+            detail: String::from("it has no process"),
+        };
+        let pid = Pid::from_raw(pid.ok_or_else(gone)?);
+        let doing = format!("copy {}", from.display());
+        let _locks = self.settle_tables().await?;
+        let copied = blocking(move || {
+            let _standing = Standing::begin(pid)?;
+            copy_tree(&from, &to, |file| is_log(&from, file))?;
+            let last = log_files(&from)?.pop().unwrap_or_default();
+            add_log(&from, &to, &last, fs::metadata(from.join(&last))?.len())?;
+            // Whoever resumes a zone wakes it.
+            if stands(pid)? {
+                Ok(())
+            } else {
+                Err(io::Error::other("the server resumed while it was copied"))
+            }
+        });
+        copied.await.map_err(EngineError::io(doing))
+    }
+
+    /// Waits for statements that change tables without transactions, and holds further ones back while the session lasts. No
+    /// recovery undoes half of such a statement, and the log would bring all of it again.
+    async fn settle_tables(&self) -> Result<AdminConnection, EngineError> {
+        let locks = match self.flavour() {
+            Flavour::Mariadb => ["START", "BLOCK_COMMIT"]
+                .map(|stage| format!("BACKUP STAGE {stage}"))
+                .into(),
+            Flavour::Mysql => match self.tables_without_transactions().await?.join(", ") {
+                none if none.is_empty() => Vec::new(),
+                tables => vec![format!("FLUSH TABLES {tables} WITH READ LOCK")],
+            },
+        };
+        let session = self.session();
+        for sql in std::iter::once(WAIT).chain(locks.iter().map(String::as_str)) {
+            match session.ask("lock the tables for a copy", sql).await {
+                // A client may hold a lock for hours. InnoDB's tables are whole in the copy all the same.
+                Err(error)
+                    if matches!(error.mysql_code(), Some(LOCK_WAIT_TIMEOUT | NO_SUCH_TABLE)) =>
+                {
+                    tracing::warn!(%error, "tables without transactions are copied while they may change");
+                    return Ok(self.session());
+                }
+                locked => locked?,
+            };
+        }
+        Ok(session)
+    }
+
+    /// A MySQL's tables with files outside InnoDB, by their quoted names, but for the logs that it keeps as tables.
+    pub(crate) async fn tables_without_transactions(&self) -> Result<Vec<String>, EngineError> {
+        const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
+            WHERE engine NOT IN ('InnoDB', 'PERFORMANCE_SCHEMA', 'MEMORY', 'BLACKHOLE') \
+            AND NOT (table_schema = 'mysql' AND engine = 'CSV') ORDER BY 1, 2";
+        let rows = self
+            .session()
+            .ask("look for tables outside InnoDB", TABLES)
+            .await?;
+        let name = |row| {
+            let (database, table): (String, String) = mysql_async::from_row(row);
+            format!("{}.{}", identifier(&database), identifier(&table))
+        };
+        Ok(rows.into_iter().map(name).collect())
+    }
+}
+
+/// Copies files and folders, but for those that are left out. What the copy itself lies in is not copied.
+pub(crate) fn copy_tree(
+    from: &Path,
+    to: &Path,
+    is_left_out: impl Fn(&Path) -> bool,
+) -> io::Result<()> {
+    let top = to.to_path_buf();
+    let mut waiting: Vec<(PathBuf, PathBuf)> = vec![(from.to_path_buf(), to.to_path_buf())];
+    while let Some((from, to)) = waiting.pop() {
+        make_open_dir(&to)?;
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            if top.starts_with(entry.path()) || is_left_out(&entry.path()) {
+                continue;
+            }
+            let target = to.join(entry.file_name());
+            let kind = entry.file_type()?;
+            if kind.is_dir() {
+                waiting.push((entry.path(), target));
+            } else if kind.is_file() {
+                fs::copy(entry.path(), target)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_within_what_is_copied_does_not_hold_itself() {
+        let folder = tempfile::tempdir().unwrap();
+        let from = folder.path();
+        fs::create_dir_all(from.join("shop")).unwrap();
+        fs::write(from.join("shop/kept.ibd"), "rows").unwrap();
+        let to = from.join("next/data");
+        fs::create_dir_all(from.join("next")).unwrap();
+        copy_tree(from, &to, |_| false).unwrap();
+        assert_eq!(
+            fs::read_to_string(to.join("shop/kept.ibd")).unwrap(),
+            "rows"
+        );
+        assert!(!to.join("next").exists());
+    }
+}

@@ -1,0 +1,105 @@
+//! Temporary files of statements: their size, and the sessions that may be writing them.
+//!
+//! Files of sorts and of uncommitted transactions have no name, so only the server's open files show them. The server does not say
+//! which session owns a file.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
+use quorate_engines::measure::{BLOCK_BYTES, bytes_below};
+use quorate_engines::{EngineAccount, EngineError, TemporaryFiles, blocking};
+
+use crate::running::RunningMysql;
+use crate::standby::NO_SUCH_THREAD;
+use crate::{ADMIN_USER, REPLICATION_USER};
+
+/// The file that `innodb_temp_data_file_path` names.
+const SHARED: &str = "ibtmp1";
+
+pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, EngineError> {
+    let process = server.process();
+    let pid = process.pid().ok_or_else(|| process.not_running())?;
+    let (folder, account) = (
+        server.paths().tmp(),
+        server.account().of(server.paths().root()),
+    );
+    let measured = blocking(move || {
+        let nameless = match nameless_bytes(pid) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                nameless_bytes_as(&account, pid)
+            }
+            measured => measured,
+        };
+        Ok(TemporaryFiles {
+            session_bytes: nameless? + bytes_below(&folder, |path| path == Path::new(SHARED))?,
+            shared_bytes: bytes_below(&folder, |path| path != Path::new(SHARED))?,
+        })
+    });
+    measured
+        .await
+        .map_err(EngineError::io("measure temporary files"))
+}
+
+/// Bytes of the files that a process has removed from a folder `tmp`, and holds open.
+fn nameless_bytes(pid: u32) -> io::Result<u64> {
+    let mut bytes = 0;
+    for open in fs::read_dir(format!("/proc/{pid}/fd"))? {
+        match bytes_if_nameless(&open?.path()) {
+            // It was closed meanwhile.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            measured => bytes += measured?,
+        }
+    }
+    Ok(bytes)
+}
+
+fn bytes_if_nameless(descriptor: &Path) -> io::Result<u64> {
+    // The name comes first: other files may lie in an Aurora member's mount, which can hang.
+    let target = fs::read_link(descriptor)?;
+    let is_nameless = target
+        .parent()
+        .is_some_and(|folder| folder.ends_with("tmp"))
+        && target.to_string_lossy().ends_with(" (deleted)");
+    if !is_nameless {
+        return Ok(0);
+    }
+    Ok(fs::metadata(descriptor)?.blocks() * BLOCK_BYTES)
+}
+
+/// A container's root lacks `CAP_SYS_PTRACE`, so it looks as the engine's account. Only one short-lived thread takes those ids.
+fn nameless_bytes_as(account: &EngineAccount, pid: u32) -> io::Result<u64> {
+    let (uid, gid) = (Uid::from_raw(account.uid()), Gid::from_raw(account.gid()));
+    let thread = std::thread::Builder::new().spawn(move || {
+        setfsgid(gid);
+        setfsuid(uid);
+        nameless_bytes(pid)
+    })?;
+    thread.join().expect("measuring does not panic")
+}
+
+/// Ends the sessions whose statement has worked for a second, or else the one that has worked longest. Statements that wait go on.
+pub(crate) async fn end_working_sessions(server: &RunningMysql) -> Result<usize, EngineError> {
+    const DOING: &str = "end sessions with temporary files";
+    let working = format!(
+        "SELECT id, time > 0, command = 'Killed' FROM information_schema.processlist
+          WHERE info IS NOT NULL AND user NOT IN ('{ADMIN_USER}', '{REPLICATION_USER}', 'system user')
+            AND LOWER(COALESCE(state, '')) NOT REGEXP '^(waiting|user |commit|writing to net|sending to client)'
+          ORDER BY command = 'Killed' DESC, time DESC, LOWER(state) REGEXP 'sort|tmp|executing|sending' DESC"
+    );
+    let mut ended = 0;
+    for (rank, row) in server.ask(DOING, &working).await?.into_iter().enumerate() {
+        let (id, is_long, is_ending): (u64, bool, bool) = mysql_async::from_row(row);
+        if is_ending || (rank > 0 && !is_long) {
+            continue;
+        }
+        match server.run(DOING, &format!("KILL {id}")).await {
+            Ok(()) => ended += 1,
+            Err(error) if error.mysql_code() == Some(NO_SUCH_THREAD) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(ended)
+}

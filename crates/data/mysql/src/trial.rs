@@ -1,0 +1,166 @@
+//! The trial of a MySQL or MariaDB.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use quorate_engines::trial::{
+    STEP_WAIT, TrialBench, TrialError, during, free_address, secret, wait_followed,
+};
+use quorate_engines::{EngineError, Limits, SettingInfo};
+
+use crate::{
+    Bootstrap, MysqlConfig, MysqlHost, MysqlInstall, MysqlPaths, MysqlRole, MysqlServer, Pair,
+    PasswordHash, RunningMysql, Source, bootstrap, follow, follow_state, install_in_place,
+    password_hash, server_id, sha2_hash,
+};
+
+/// Tries a MySQL or MariaDB. Returns what it cannot do, one sentence each.
+///
+/// # Errors
+/// When it cannot start, be copied or be followed.
+pub async fn try_mysql(
+    bench: &TrialBench,
+    install: &MysqlInstall,
+) -> Result<Vec<String>, TrialError> {
+    let host = mysql_host(bench, install);
+    bench
+        .run(async {
+            let [folder, _] = bench.members();
+            let made = async {
+                let paths = prepare_mysql(bench, &folder)?;
+                install_in_place(&host, &paths, None).await?;
+                let mut losses = host.losses(&paths).await;
+                let source = start(&host, paths, false).await?;
+                let lack = source.lacks_for_hot_copy(&host).await?;
+                losses.extend(lack.map(|why| {
+                    format!("Snapshots and new followers pause a large instance: {why}.")
+                }));
+                Ok((source, losses))
+            };
+            let (source, losses) = made.await.map_err(during("start"))?;
+            let followed = follow_mysql(bench, &host, &source).await;
+            source.process().kill().await;
+            followed.map(|()| losses)
+        })
+        .await
+}
+
+/// The variables of a MySQL or MariaDB, asked of a server that is made for it.
+///
+/// # Errors
+/// When it cannot start or does not answer.
+pub async fn describe_mysql(
+    bench: &TrialBench,
+    install: &MysqlInstall,
+) -> Result<Vec<SettingInfo>, TrialError> {
+    let host = mysql_host(bench, install);
+    let described = async {
+        let [folder, _] = bench.members();
+        let paths = prepare_mysql(bench, &folder)?;
+        install_in_place(&host, &paths, None).await?;
+        let server = start(&host, paths, false).await?;
+        let variables = server.describe_variables(install).await;
+        server.process().kill().await;
+        variables
+    };
+    bench
+        .run(async { described.await.map_err(during("describe its parameters")) })
+        .await
+}
+
+fn mysql_host(bench: &TrialBench, install: &MysqlInstall) -> MysqlHost {
+    MysqlHost {
+        install: install.clone(),
+        account: bench.account.clone(),
+        guard: bench.guard.clone(),
+        modules: bench.folder.join("modules"),
+    }
+}
+
+async fn follow_mysql(
+    bench: &TrialBench,
+    host: &MysqlHost,
+    source: &RunningMysql,
+) -> Result<(), TrialError> {
+    make_accounts(bench, source)
+        .await
+        .map_err(during("create its accounts"))?;
+    let copy = async {
+        let [_, folder] = bench.members();
+        let paths = prepare_mysql(bench, &folder)?;
+        source.copy_still(&paths.data()).await?;
+        bench.account.chown_tree(&paths.data())?;
+        Ok(paths)
+    };
+    let paths = copy.await.map_err(during("be backed up"))?;
+    let follower = start(host, paths, true)
+        .await
+        .map_err(during("start from a backup"))?;
+    let has_it = || async {
+        match follow_state(&follower)
+            .await?
+            .and_then(|state| state.trouble)
+        {
+            Some(trouble) => Err(EngineError::NotRunning {
+                detail: format!("the follower has stopped with the error {trouble:?}"),
+            }),
+            None => follower.has_trial_mark().await,
+        }
+    };
+    let followed = async {
+        source.write_trial_mark().await?;
+        follow(&follower, &Source::new(source.config().await.listen)).await?;
+        wait_followed(has_it).await
+    };
+    let followed = followed.await;
+    follower.process().kill().await;
+    followed.map_err(during("replicate"))
+}
+
+async fn make_accounts(bench: &TrialBench, server: &RunningMysql) -> Result<(), EngineError> {
+    let password = secret();
+    let hash = format!("{} {}", sha2_hash(&password), password_hash(&password));
+    let want = Bootstrap {
+        master_user: String::from("trial"),
+        master_hash: PasswordHash::parse(&hash)?,
+        follower_subject: bench.follower_subject.clone(),
+        database: None,
+    };
+    bootstrap(server, &want).await
+}
+
+fn prepare_mysql(bench: &TrialBench, folder: &Path) -> Result<MysqlPaths, EngineError> {
+    let paths = MysqlPaths::new(folder, &bench.account)?;
+    paths.prepare(&bench.account)?;
+    paths.write_tls(&bench.account, &bench.server_tls, &bench.follower_tls)?;
+    bench.account.make_private_dir(&paths.data())?;
+    Ok(paths)
+}
+
+async fn start(
+    host: &MysqlHost,
+    paths: MysqlPaths,
+    replicates: bool,
+) -> Result<RunningMysql, EngineError> {
+    let config = MysqlConfig {
+        listen: free_address()?,
+        server_id: server_id(&paths.root().to_string_lossy()),
+        parameters: BTreeMap::new(),
+        role: MysqlRole::Writer {
+            doublewrite: true,
+            in_order: false,
+            replicates,
+            pair: Pair::Apart,
+        },
+        reads_only: false,
+        aurora: None,
+        token_desk: None,
+    };
+    let server = MysqlServer::new(host.clone(), paths, Limits::default());
+    let running = server.launch(config, &secret()).await?;
+    if let Err(error) = running.wait_ready(STEP_WAIT).await {
+        running.process().kill().await;
+        return Err(error);
+    }
+    Ok(running)
+}

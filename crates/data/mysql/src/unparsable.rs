@@ -1,0 +1,70 @@
+//! Stored programs that a server has logged in a form which it cannot parse itself.
+//!
+//! The servers take the marks of executable comments out of a program's body and put no space in their place. So
+//! `INSERT/*!INTO*/t` is logged as one word, and every applier stops there.
+
+use quorate_engines::EngineError;
+
+use crate::binlog::Statement;
+use crate::running::RunningMysql;
+use crate::words::Words;
+
+/// For users: why a chain of log ends.
+pub(crate) const UNPARSABLE: &str =
+    "the server logged a trigger, routine or event in a form that it cannot parse";
+const DOING: &str = "parse a logged statement";
+const SYNTAX_ERROR: u16 = 1064;
+/// Twice this fits into the smallest packet that the engines' defaults allow.
+const TEXT_BYTES_MAX: usize = 1 << 20;
+
+/// The definition of a stored program, as it was logged.
+#[derive(Debug)]
+pub(crate) struct Program {
+    sql_mode: u64,
+    text: String,
+}
+
+impl Program {
+    /// None for other statements, and for one that is too long or not in UTF-8.
+    pub(crate) fn of(statement: &Statement<'_>) -> Option<Program> {
+        let mut words = Words::of(statement.text);
+        words.next().filter(|word| word == "create")?;
+        let is_prefix = |word: &String| {
+            word.starts_with('`') || ["or", "replace", "definer", "=", "@"].contains(&&**word)
+        };
+        let kind = words.find(|word| !is_prefix(word))?;
+        let is_program = ["trigger", "procedure", "function", "event"].contains(&&*kind);
+        let text = str::from_utf8(statement.text).ok();
+        Some(Program {
+            text: text
+                .filter(|text| is_program && text.len() <= TEXT_BYTES_MAX)?
+                .to_owned(),
+            sql_mode: statement.sql_mode?,
+        })
+    }
+}
+
+/// Whether the server's parser refuses one of them. None is run.
+pub(crate) async fn has_unparsable(
+    server: &RunningMysql,
+    programs: &[Program],
+) -> Result<bool, EngineError> {
+    let session = server.session();
+    for Program { sql_mode, text } in programs {
+        let text = hex::encode(text);
+        // Without a default database the parser gives up at the program's name.
+        for sql in [
+            "USE mysql",
+            &format!("SET @program = _utf8mb4 X'{text}', sql_mode = {sql_mode}"),
+        ] {
+            session.ask(DOING, sql).await?;
+        }
+        match session.ask(DOING, "PREPARE program FROM @program").await {
+            Err(error) if error.mysql_code() == Some(SYNTAX_ERROR) => return Ok(true),
+            Err(error) if error.mysql_code().is_none() => return Err(error),
+            // MySQL parses such a statement, and then refuses to prepare it.
+            _ => {}
+        }
+    }
+    Ok(false)
+}

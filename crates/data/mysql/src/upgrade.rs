@@ -1,0 +1,126 @@
+//! Bringing a copy of the data to another major version. MySQL's server does it as it starts, MariaDB's tables need a tool besides.
+
+use std::ffi::OsString;
+use std::fs;
+use std::time::Duration;
+
+use quorate_engines::{EngineError, blocking, durable};
+
+use crate::accounts::set_own_master_password;
+use crate::admin::literal;
+use crate::config::{EVENT_SCHEDULER, MysqlConfig};
+use crate::flavour::Flavour;
+use crate::install::MysqlVersion;
+use crate::password::{NATIVE, PasswordHash};
+use crate::paths::MysqlPaths;
+use crate::replay::{START_MAX, STOP_MAX};
+use crate::running::RunningMysql;
+use crate::server::MysqlServer;
+use crate::still::copy_tree;
+use crate::tools::{option, run_beside};
+
+/// The first version without accounts of the older kind.
+const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
+const MARIADB_TOOL: &str = "mariadb-upgrade";
+const CHECK_MAX: Duration = Duration::from_secs(60);
+
+/// An upgrade of the data of one server, into the folder of another.
+#[derive(Debug, Clone)]
+pub struct MysqlUpgrade {
+    from: MysqlPaths,
+    later: MysqlServer,
+    config: MysqlConfig,
+    master: (String, PasswordHash),
+}
+
+impl MysqlUpgrade {
+    /// `later` is a server of the other version, in whose folder the copy comes to lie; nobody reaches it. `master` is the master
+    /// user with its password, which versions keep in ways of their own. Touches nothing.
+    #[must_use]
+    pub fn new(
+        from: MysqlPaths,
+        later: MysqlServer,
+        mut config: MysqlConfig,
+        master: (String, PasswordHash),
+    ) -> MysqlUpgrade {
+        let off = (EVENT_SCHEDULER.to_owned(), String::from("OFF"));
+        config.parameters.extend([off]);
+        MysqlUpgrade {
+            from,
+            later,
+            config,
+            master,
+        }
+    }
+
+    /// Looks for what the later version could not go on with.
+    ///
+    /// # Errors
+    /// [`EngineError::DataUnusable`] says what was found; [`EngineError::Mysql`], [`EngineError::Timeout`].
+    pub async fn check(&self, running: &RunningMysql) -> Result<(), EngineError> {
+        let prepared = running
+            .ask_within(CHECK_MAX, "look for prepared transactions", "XA RECOVER")
+            .await?;
+        let refused = |why| {
+            let data = self.from.data();
+            Err(EngineError::DataUnusable { data, why })
+        };
+        if !prepared.is_empty() {
+            return refused(format!(
+                "{} prepared transactions are pending (XA RECOVER): commit them or roll them back",
+                prepared.len()
+            ));
+        }
+        let install = &self.later.host().install;
+        if install.flavour == Flavour::Mariadb || install.version < WITHOUT_NATIVE {
+            return Ok(());
+        }
+        let old = format!(
+            "SELECT CAST(user AS CHAR) FROM mysql.user WHERE plugin = '{NATIVE}' AND user <> {}",
+            literal(&self.master.0)?
+        );
+        let old = running.ask("look for old accounts", &old).await?;
+        let old: Vec<String> = old.iter().filter_map(|row| row.get(0)).collect();
+        if old.is_empty() {
+            return Ok(());
+        }
+        refused(format!(
+            "accounts log in by {NATIVE}, which MySQL {} lacks ({}): ALTER USER … IDENTIFIED WITH caching_sha2_password BY …",
+            install.version,
+            old.join(", ")
+        ))
+    }
+
+    /// Copies the data, on which no server runs, and brings the copy over; durable when this returns. `admin_password` as in [`MysqlServer::launch`].
+    ///
+    /// # Errors
+    /// [`EngineError::ExitedEarly`] with the server's words when the version does not take the data; [`EngineError::Tool`],
+    /// [`EngineError::NoSpace`], [`EngineError::Io`].
+    pub async fn bring_over(&self, admin_password: &str) -> Result<(), EngineError> {
+        let (from, to) = (self.from.data(), self.later.paths().data());
+        let doing = format!("copy {}", from.display());
+        let copied = blocking(move || copy_tree(&from, &to, |_| false)).await;
+        copied.map_err(EngineError::io(doing))?;
+        self.later
+            .account()
+            .chown_tree(&self.later.paths().data())?;
+        let config = self.config.clone();
+        let running = self.later.launch(config, admin_password).await?;
+        running.wait_ready(START_MAX).await?;
+        if self.later.host().install.flavour == Flavour::Mariadb {
+            let account = self.later.paths().root().join("upgrade.cnf");
+            running.write_account(&account)?;
+            let tool = self.later.host().install.program(MARIADB_TOOL);
+            let command: Vec<OsString> = vec![tool.into(), option("defaults-file", &account)];
+            run_beside(self.later.host(), self.later.paths(), MARIADB_TOOL, command).await?;
+            fs::remove_file(&account).map_err(EngineError::io("remove the account of the tool"))?;
+        }
+        // A replica that had logged it would pass over as many transactions of its source.
+        set_own_master_password(&running, &self.master.0, &self.master.1).await?;
+        running.process().stop(STOP_MAX).await?;
+        // The server has synced what it changed, and nobody the rest of the copy.
+        let data = self.later.paths().data();
+        let synced = blocking(move || durable::sync_below(&data)).await;
+        synced.map_err(EngineError::io("sync the copy"))
+    }
+}

@@ -1,0 +1,64 @@
+//! The words of a logged statement: enough of SQL's lexical rules to tell keywords from names, texts and comments.
+
+/// A statement's words in lower case, and its other signs. What was in quotes begins with a backtick, and has no closing one.
+pub(crate) struct Words<'a>(&'a [u8]);
+
+impl Words<'_> {
+    pub(crate) fn of(statement: &[u8]) -> Words<'_> {
+        Words(statement)
+    }
+
+    fn pass(&mut self, end: &[u8]) {
+        let found = memchr::memmem::find(self.0, end);
+        self.0 = &self.0[found.map_or(self.0.len(), |at| at + end.len())..];
+    }
+
+    fn quoted(&mut self, quote: u8) -> String {
+        let mut text = vec![b'`'];
+        while let Some(&byte) = self.0.split_off_first() {
+            let is_doubled = byte == quote && self.0.first() == Some(&quote);
+            if is_doubled || (byte == b'\\' && quote != b'`') {
+                text.extend(self.0.split_off_first());
+            } else if byte == quote {
+                break;
+            } else {
+                text.push(byte);
+            }
+        }
+        String::from_utf8_lossy(&text).to_lowercase()
+    }
+}
+
+impl Iterator for Words<'_> {
+    type Item = String;
+
+    fn next(&mut self) -> Option<String> {
+        let is_of_word =
+            |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..);
+        loop {
+            let length = self.0.iter().take_while(is_of_word).count();
+            if length > 0 {
+                let word = self.0.split_off(..length)?;
+                return Some(String::from_utf8_lossy(word).to_lowercase());
+            }
+            match (*self.0.split_off_first()?, self.0) {
+                // The server runs what is in these, as dumps have them. They begin with a version.
+                (b'/', [b'*', b'!', ..] | [b'*', b'M', b'!', ..]) => {
+                    self.pass(b"!");
+                    let digits = self
+                        .0
+                        .iter()
+                        .take_while(|byte| byte.is_ascii_digit())
+                        .count();
+                    self.0 = &self.0[digits..];
+                }
+                (b'*', [b'/', ..]) => self.pass(b"/"),
+                (b'/', [b'*', ..]) => self.pass(b"*/"),
+                (b'#', _) | (b'-', [b'-', b' ' | b'\t' | b'\r' | b'\n', ..]) => self.pass(b"\n"),
+                (quote @ (b'\'' | b'"' | b'`'), _) => return Some(self.quoted(quote)),
+                (sign, _) if sign.is_ascii_whitespace() => {}
+                (sign, _) => return Some(char::from(sign).to_string()),
+            }
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Tests on real MariaDB servers below real guards. They share one binary, since each binary costs link time.
+
+#![allow(clippy::unwrap_used)]
+
+#[path = "../../../engines/tests/support/bed.rs"]
+mod bed;
+#[path = "../../../engines/tests/support/rotation.rs"]
+mod rotation;
+mod support;
+
+mod checksums;
+mod mariadb_server;
+mod mariadb_standby;

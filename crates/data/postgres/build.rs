@@ -1,0 +1,81 @@
+//! Compiles the modules that servers preload for each major version of PostgreSQL, so that no host needs a compiler.
+//!
+//! Where there is none here either, or the program is for another kind of machine, the files are empty: nodes then build
+//! PostgreSQL's modules themselves, from the source that is put beside them.
+
+#[path = "../engines/build/compile.rs"]
+mod compile;
+
+use std::env;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use compile::compile;
+
+/// Each module, and the files that make up its source, in this order.
+const MODULES: [(&str, &[&str]); 2] = [
+    (
+        "commit_guard",
+        &[
+            "server.h",
+            "backend.h",
+            "decoding_gate.c",
+            "slot_changes.c",
+            "slot_commands.c",
+            "commit_guard.c",
+        ],
+    ),
+    (
+        "master_user",
+        &[
+            "server.h",
+            "backend.h",
+            "extensions.c",
+            "connection.c",
+            "user_code.c",
+            "followers.c",
+            "own_queries.c",
+            "sequences.c",
+            "closed_tables.c",
+            "statements.c",
+            "roles.c",
+            "function_privileges.sql",
+            "master_user.c",
+        ],
+    ),
+];
+/// As in `modules.rs`.
+const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
+
+fn main() {
+    println!("cargo:rerun-if-changed=module");
+    println!("cargo:rerun-if-env-changed=CC");
+    let variable = |name: &str| env::var(name).expect("cargo sets it for build scripts");
+    let folder = PathBuf::from(variable("OUT_DIR"));
+    let is_for_here = variable("HOST") == variable("TARGET");
+    for (name, parts) in MODULES {
+        let source = folder.join(format!("{name}.c"));
+        let text: String = parts.iter().copied().map(read_part).collect();
+        fs::write(&source, text).expect("cargo's folder can be written");
+        for major in MAJORS {
+            let module = folder.join(format!("{name}-{major}.so"));
+            if !is_for_here || !compile(&[format!("-DPG_MAJOR={major}")], &source, &module) {
+                println!(
+                    "cargo:warning=no module {name} for PostgreSQL {major}: nodes will need a C compiler"
+                );
+                fs::write(&module, b"").expect("cargo's folder can be written");
+            }
+        }
+    }
+}
+
+/// A part of a module as C. A file of SQL becomes a string that has its name in capitals.
+fn read_part(part: &str) -> String {
+    let text = fs::read_to_string(Path::new("module").join(part));
+    let text = text.expect("the module's sources are there");
+    match part.strip_suffix(".sql") {
+        // Rust escapes ASCII text as C does.
+        Some(name) => format!("static const char {}[] = {text:?};\n", name.to_uppercase()),
+        None => text,
+    }
+}

@@ -1,0 +1,57 @@
+//! A server's statistics.
+
+use quorate_engines::{Activity, EngineError};
+use tokio_postgres::Client;
+
+use crate::probe::ask;
+use crate::{ADMIN_DATABASE, ADMIN_ROLE};
+
+const DOING: &str = "read the statistics";
+
+/// Only a logical sender of the log has a database.
+const TOTALS: &str = "
+    SELECT ARRAY[connections, active, blocked, waiting, sessions, deadlocks, hits, reads, read_s, ids, current_setting('block_size')::int]::float8[],
+           current_setting('track_io_timing')::bool, to_regclass('pg_stat_io') IS NOT NULL
+    FROM (SELECT count(*) AS connections, count(*) FILTER (WHERE state = 'active' AND backend_type <> 'walsender') AS active,
+                 count(*) FILTER (WHERE wait_event_type = 'Lock') AS blocked
+          FROM pg_stat_activity WHERE backend_type IN ('client backend', 'walsender') AND usename <> $1 AND datid IS NOT NULL) users,
+         (SELECT count(*) AS waiting FROM pg_stat_activity WHERE wait_event_type = 'IO') disk,
+         (SELECT sum(sessions) AS sessions, sum(deadlocks) AS deadlocks, sum(blks_hit) AS hits, sum(blks_read) AS reads,
+                 sum(blk_read_time) / 1000 AS read_s
+          FROM pg_stat_database WHERE datname <> $2) totals,
+         (SELECT max(age(datfrozenxid)) AS ids FROM pg_database) oldest";
+const WRITES: &str =
+    "SELECT sum(writes)::float8, sum(write_time) / 1000 FROM pg_stat_io WHERE object <> 'wal'";
+/// Before version 16, the time of these is not kept.
+const UNTIMED_WRITES: &str = "SELECT (buffers_checkpoint + buffers_clean + buffers_backend)::float8, NULL::float8 FROM pg_stat_bgwriter";
+
+pub(crate) async fn read(admin: &Client) -> Result<Activity, EngineError> {
+    let row = ask(admin, DOING, TOTALS, &[&ADMIN_ROLE, &ADMIN_DATABASE])
+        .await?
+        .remove(0);
+    let (totals, is_timed, has_io): (Vec<f64>, bool, bool) = (row.get(0), row.get(1), row.get(2));
+    let writes = ask(
+        admin,
+        DOING,
+        if has_io { WRITES } else { UNTIMED_WRITES },
+        &[],
+    )
+    .await?
+    .remove(0);
+    Ok(Activity {
+        connections: totals[0],
+        active: totals[1],
+        blocked: totals[2],
+        disk_queue: totals[3],
+        sessions: totals[4],
+        deadlocks: Some(totals[5]),
+        hits: totals[6],
+        reads: totals[7],
+        read_s: is_timed.then_some(totals[8]),
+        transaction_ids: Some(totals[9]),
+        writes: writes.get(0),
+        write_s: writes.get::<_, Option<f64>>(1).filter(|_| is_timed),
+        history_length: None,
+        page_bytes: totals[10],
+    })
+}

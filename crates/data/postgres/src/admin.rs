@@ -1,0 +1,117 @@
+//! The administrator's connection to a server on this machine.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_engines::EngineError;
+use tokio::sync::Mutex;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Client, Config, NoTls};
+
+use crate::error::sql_error;
+use crate::{ADMIN_DATABASE, ADMIN_ROLE};
+
+/// The longest that one statement of the administrator runs.
+const STATEMENT_TIMEOUT_MS: u32 = 10_000;
+/// The longest that the server may take to let the administrator in.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The database that is there before the administrator's own.
+const FIRST_DATABASE: &str = "postgres";
+
+/// Makes the administrator's connections; keeps one of them.
+#[derive(Debug)]
+pub(crate) struct AdminConnections {
+    socket: PathBuf,
+    port: u16,
+    kept: Mutex<Option<Arc<Client>>>,
+}
+
+/// Whether the commits of a connection wait for the synchronous standby.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Commits {
+    /// They return when they are on this machine's disk: the administrator never hangs on a dead
+    /// standby.
+    Local,
+    /// They wait, whatever the parameters say.
+    Synchronous,
+}
+
+impl AdminConnections {
+    pub(crate) fn new(socket: PathBuf, port: u16) -> AdminConnections {
+        AdminConnections {
+            socket,
+            port,
+            kept: Mutex::new(None),
+        }
+    }
+
+    /// The kept connection; a fresh one when it is broken.
+    pub(crate) async fn kept(&self) -> Result<Arc<Client>, EngineError> {
+        let mut kept = self.kept.lock().await;
+        if let Some(client) = kept.as_ref().filter(|client| !client.is_closed()) {
+            return Ok(Arc::clone(client));
+        }
+        let failed = sql_error("connect as the administrator");
+        let client = match self.connect(ADMIN_DATABASE, Commits::Local).await {
+            // This one is not kept: later callers need the tables in the administrator's database.
+            Err(error) if error.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
+                let first = self.connect(FIRST_DATABASE, Commits::Local).await;
+                return first.map(Arc::new).map_err(failed);
+            }
+            client => Arc::new(client.map_err(failed)?),
+        };
+        *kept = Some(Arc::clone(&client));
+        Ok(client)
+    }
+
+    /// A connection of its own to the administrator's database, or to the first one while that is
+    /// not made.
+    pub(crate) async fn connect_somewhere(
+        &self,
+        commits: Commits,
+    ) -> Result<Client, tokio_postgres::Error> {
+        match self.connect(ADMIN_DATABASE, commits).await {
+            Err(error) if error.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
+                self.connect(FIRST_DATABASE, commits).await
+            }
+            other => other,
+        }
+    }
+
+    /// A connection of its own to one database.
+    pub(crate) async fn connect(
+        &self,
+        database: &str,
+        commits: Commits,
+    ) -> Result<Client, tokio_postgres::Error> {
+        let commits = match commits {
+            Commits::Local => "local",
+            Commits::Synchronous => "on",
+        };
+        // Statements with verifiers in them stay out of the log. Users' databases may have a search_path of their own.
+        let options = format!(
+            "-c statement_timeout={STATEMENT_TIMEOUT_MS} -c synchronous_commit={commits} \
+             -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic \
+             -c default_transaction_read_only=off -c lock_timeout=5000 -c search_path=pg_catalog \
+             -c default_transaction_isolation=read\\ committed -c exit_on_error=off -c idle_session_timeout=0 \
+             -c standard_conforming_strings=on"
+        );
+        let mut config = Config::new();
+        config
+            .host_path(&self.socket)
+            .port(self.port)
+            .user(ADMIN_ROLE)
+            .dbname(database)
+            .application_name("quorate")
+            .connect_timeout(CONNECT_TIMEOUT)
+            .options(options);
+        let (client, connection) = config.connect(NoTls).await?;
+        tokio::spawn(async move {
+            if let Err(error) = connection.await {
+                tracing::debug!(%error, "an administrator's connection ended");
+            }
+        });
+        Ok(client)
+    }
+}

@@ -1,0 +1,147 @@
+//! The write-ahead log on its way to an archive.
+//!
+//! A slot keeps the files that are not archived yet. What goes to the archive ends with a transaction of the administrator's:
+//! so a restore to an earlier moment always finds a transaction that tells it where to stop.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use quorate_engines::{EngineError, LogPart, Logged, TimelineId, WalPlace, WalPosition, millis};
+
+use crate::probe::{ask, get};
+use crate::running::RunningPostgres;
+use crate::timelines::{Ancestry, history_file};
+
+/// The slot that keeps what is not archived.
+pub const ARCHIVE_SLOT: &str = "quorate_archive";
+/// The folder of the log in a data folder.
+pub(crate) const LOG_FOLDER: &str = "pg_wal";
+/// An empty transaction reaches the disk with the next round of the server's log writer.
+const FLUSH_MAX: Duration = Duration::from_secs(30);
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+const ENDED: &str = "SELECT pg_current_snapshot()::text";
+
+impl RunningPostgres {
+    /// A text that is another one once any transaction has ended since.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn ended_transactions(&self) -> Result<String, EngineError> {
+        let rows = ask(&*self.admin().await?, "look for transactions", ENDED, &[]).await?;
+        get(&rows[0], 0)
+    }
+
+    /// Commits an empty transaction, and tells up to where the log, which is on disk by then, has it.
+    /// With it comes what [`RunningPostgres::ended_transactions`] says as long as no transaction ends beyond that place.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`], [`EngineError::Timeout`].
+    pub async fn mark_log(&self) -> Result<(WalPlace, String), EngineError> {
+        const PLACE: &str = "SELECT pg_current_wal_insert_lsn()::text, left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)";
+        const FLUSHED: &str = "SELECT pg_current_wal_flush_lsn() >= $1::text::pg_lsn";
+        let doing = "mark the log";
+        let admin = self.admin().await?;
+        ask(&admin, doing, "SELECT pg_current_xact_id()::text", &[]).await?;
+        // Before the place is read: a commit in between is news at the next look, and not forgotten.
+        let ended = get(&ask(&admin, doing, ENDED, &[]).await?[0], 0)?;
+        let rows = ask(&admin, doing, PLACE, &[]).await?;
+        let (position, timeline): (String, String) = (get(&rows[0], 0)?, get(&rows[0], 1)?);
+        let unexpected = |answer: &str| EngineError::Unexpected {
+            doing: doing.to_owned(),
+            answer: answer.to_owned(),
+        };
+        let place = WalPlace {
+            timeline: TimelineId(
+                u32::from_str_radix(&timeline, 16).map_err(|_| unexpected(&timeline))?,
+            ),
+            position: position.parse().map_err(|_| unexpected(&position))?,
+        };
+        let since = Instant::now();
+        while !get::<bool>(&ask(&admin, doing, FLUSHED, &[&position]).await?[0], 0)? {
+            if since.elapsed() > FLUSH_MAX {
+                return Err(EngineError::Timeout {
+                    doing: String::from("wait for the log to reach the disk"),
+                    waited_ms: millis(FLUSH_MAX),
+                });
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        Ok((place, ended))
+    }
+
+    /// Where the log lies that follows `after` and reaches to `end`, which is on disk: some `bytes_max` of it.
+    ///
+    /// # Errors
+    /// [`EngineError::Unexpected`] when the server's history has never been at `after`.
+    pub async fn logged(
+        &self,
+        after: WalPlace,
+        end: WalPlace,
+        bytes_max: u64,
+    ) -> Result<Logged<WalPlace>, EngineError> {
+        const SEGMENT: &str =
+            "SELECT setting::bigint FROM pg_settings WHERE name = 'wal_segment_size'";
+        let doing = "look for the log";
+        let rows = ask(&*self.admin().await?, doing, SEGMENT, &[]).await?;
+        let segment_bytes = u64::try_from(get::<i64>(&rows[0], 0)?).unwrap_or(16 << 20);
+        let folder = self.paths().data().join(LOG_FOLDER);
+        let history = read_history(&folder, end.timeline)?;
+        let ancestry = Ancestry::parse(&history, end.timeline);
+        let parts = ancestry
+            .and_then(|ancestry| ancestry.parts(segment_bytes, after, end.position, bytes_max));
+        let (segments, end) = parts.ok_or_else(|| EngineError::Unexpected {
+            doing: doing.to_owned(),
+            answer: format!(
+                "timeline {} does not descend from {}",
+                end.timeline, after.timeline
+            ),
+        })?;
+        let part = |name: String, at, bytes| LogPart {
+            path: folder.join(&name),
+            name,
+            at,
+            bytes,
+        };
+        let mut parts = Vec::new();
+        let mut left_at = None;
+        if end.timeline != after.timeline {
+            parts.push(part(history_file(end.timeline), 0, history.len() as u64));
+            left_at = Some(after.position.0);
+        }
+        parts.extend(segments.into_iter().map(|s| part(s.file, s.at, s.bytes)));
+        Ok(Logged {
+            parts,
+            end,
+            left_at,
+        })
+    }
+
+    /// Lets the server remove what lies before `archived`.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn release_log(&self, archived: WalPosition) -> Result<(), EngineError> {
+        const ADVANCE: &str = "SELECT pg_replication_slot_advance(slot_name, $2::text::pg_lsn)
+                                 FROM pg_replication_slots WHERE slot_name = $1 AND restart_lsn < $2::text::pg_lsn";
+        let parameters: [&(dyn tokio_postgres::types::ToSql + Sync); 2] =
+            [&ARCHIVE_SLOT, &archived.to_string()];
+        ask(
+            &*self.admin().await?,
+            "release archived log",
+            ADVANCE,
+            &parameters,
+        )
+        .await?;
+        Ok(())
+    }
+}
+
+/// What the history file of a timeline says; nothing for the first one.
+pub(crate) fn read_history(folder: &Path, timeline: TimelineId) -> Result<String, EngineError> {
+    if timeline.0 <= 1 {
+        return Ok(String::new());
+    }
+    let path = folder.join(history_file(timeline));
+    fs::read_to_string(&path).map_err(EngineError::io(format!("read {}", path.display())))
+}

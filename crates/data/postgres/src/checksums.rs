@@ -1,0 +1,264 @@
+//! Checksums of a PostgreSQL's tables under one snapshot, by ranges of pages: a restored copy has its rows on the same pages.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use quorate_engines::{Checksums, Comparison, EngineError, Part, Rotation};
+use tokio_postgres::Client;
+
+use crate::admin::Commits;
+use crate::error::sql_error;
+use crate::running::RunningPostgres;
+
+const DOING: &str = "take checksums";
+/// 8 MiB. A user's `ALTER TABLE` waits for one part at most.
+const PART_PAGES: i64 = 1_024;
+/// Each database takes a connection, which users may need.
+const DATABASES_MAX: i64 = 8;
+/// How often the databases' snapshots are taken anew, if a transaction has ended between them.
+const ATTEMPTS_MAX: u32 = 20;
+
+const DATABASES: &str = "SELECT datname::text FROM pg_database
+     WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 AND datname >= $1::text::name ORDER BY datname LIMIT $2";
+/// Everything that a value's text depends on, and the limits that a user may have set for the database.
+const SESSION: &str = "SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'postgres'; SET extra_float_digits = 3;
+    SET bytea_output = 'hex'; SET lc_monetary = 'C'; SET max_parallel_workers_per_gather = 0; SET jit = off;
+    SET idle_in_transaction_session_timeout = 0; SET idle_session_timeout = 0; SET lock_timeout = 1000";
+const TABLES: &str = "SELECT name FROM (SELECT format('%I.%I', n.nspname, c.relname) COLLATE \"C\" AS name
+      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_am a ON a.oid = c.relam AND a.amname = 'heap'
+     WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' AND c.relispopulated
+       AND (c.oid >= 16384 AND n.nspname <> 'information_schema' OR c.oid = 'pg_largeobject'::regclass AND EXISTS (TABLE pg_largeobject_metadata))
+    ) found WHERE name >= $1 ORDER BY name";
+const PAGES: &str =
+    "SELECT pg_relation_size($1::text::regclass) / current_setting('block_size')::bigint";
+/// Statements on a whole database wait five seconds for its sessions to end, and then fail. Others wait for old snapshots.
+const IS_IN_THE_WAY: &str = "SELECT EXISTS (SELECT FROM pg_locks WHERE classid = 'pg_database'::regclass
+                       AND mode IN ('ShareLock', 'AccessExclusiveLock') OR locktype = 'virtualxid' AND NOT granted)";
+/// Definitions are read as they are now, whatever the snapshot, and `TRUNCATE` empties a table for older snapshots too.
+const UNCHANGED: &str = "SELECT format('%I.%I', n.nspname, c.relname)
+      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace,
+           (SELECT age(pg_snapshot_xmin($1::text::pg_snapshot)::xid) AS since) s
+     WHERE c.relkind IN ('r', 'm') AND age(c.xmin) > since AND age(n.xmin) > since
+       AND NOT EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND age(a.xmin) <= since)
+       AND NOT EXISTS (SELECT FROM pg_enum e WHERE age(e.xmin) <= since)
+       AND NOT EXISTS (SELECT FROM pg_attribute a JOIN pg_class t ON t.oid = a.attrelid
+                        WHERE t.relkind = 'c' AND age(a.xmin) <= since)";
+
+/// A session that holds a snapshot of one database.
+struct Reader {
+    database: String,
+    client: Client,
+}
+
+impl RunningPostgres {
+    /// Takes checksums from a place in the rotation on, until the deadline or until a user waits for it.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn checksums(
+        &self,
+        from: Option<Rotation>,
+        deadline: Instant,
+    ) -> Result<Checksums, EngineError> {
+        let mut sums = Checksums {
+            is_from_start: from.is_none(),
+            ..Checksums::default()
+        };
+        let from = from.unwrap_or_default();
+        let admin = self.admin.connect_somewhere(Commits::Local).await;
+        let admin = admin.map_err(failed())?;
+        let listed = admin
+            .query(DATABASES, &[&from.database, &(DATABASES_MAX + 1)])
+            .await;
+        let names: Vec<String> = listed
+            .map_err(failed())?
+            .iter()
+            .map(|row| row.get(0))
+            .collect();
+        let mut readers = Vec::new();
+        for (database, _) in names.iter().zip(0..DATABASES_MAX) {
+            readers.push(self.reader(database).await?);
+        }
+        // A replay stops at a commit, so there must be one after the copy that it begins with.
+        let marked = admin.batch_execute("SELECT pg_current_xact_id()").await;
+        marked.map_err(failed())?;
+        sums.seen = match hold_one_snapshot(&mut readers).await? {
+            Some(seen) => seen,
+            None => snapshot(&admin).await?,
+        };
+        let start_of = |database: &String| Rotation {
+            database: database.clone(),
+            ..Rotation::default()
+        };
+        let after_all = names.get(readers.len()).map(start_of);
+        for reader in readers {
+            let own = Some(from.clone()).filter(|from| from.database == reader.database);
+            let own = own.unwrap_or_else(|| start_of(&reader.database));
+            sums.next = reader.read(own, deadline, &mut sums).await?;
+            reader.doubt_changed(&mut sums).await?;
+            if sums.next.is_some() {
+                return Ok(sums);
+            }
+        }
+        sums.next = after_all;
+        Ok(sums)
+    }
+
+    /// Compares this copy with the checksums of its source.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`].
+    pub async fn compare(&self, sums: &Checksums) -> Result<Comparison, EngineError> {
+        let mut answers = Vec::new();
+        for parts in sums.parts.chunk_by(|a, b| a.database == b.database) {
+            let reader = self.reader(&parts[0].database).await?;
+            reader.run("SET statement_timeout = 0").await?;
+            for part in parts {
+                let answer = reader.client.query_one(&part.query, &[]).await;
+                answers.push(unless_refused(answer)?.map(|row| row.get(0)));
+            }
+        }
+        Ok(sums.compare(&answers))
+    }
+
+    async fn reader(&self, database: &str) -> Result<Reader, EngineError> {
+        let client = self.admin.connect(database, Commits::Local).await;
+        let reader = Reader {
+            database: database.to_owned(),
+            client: client.map_err(failed())?,
+        };
+        reader.run(SESSION).await?;
+        Ok(reader)
+    }
+}
+
+/// Has the readers hold the same snapshot, and answers it. A snapshot cannot be shared between databases, so on a busy server
+/// only the first readers may be left.
+async fn hold_one_snapshot(readers: &mut Vec<Reader>) -> Result<Option<String>, EngineError> {
+    let mut held = Vec::new();
+    for attempt in 0..ATTEMPTS_MAX {
+        let holding = readers.iter().map(|reader| reader.hold(attempt > 0));
+        held = futures_util::future::try_join_all(holding).await?;
+        if held.iter().all(|seen| *seen == held[0]) {
+            break;
+        }
+    }
+    readers.truncate(held.iter().take_while(|seen| **seen == held[0]).count());
+    Ok(held.into_iter().next())
+}
+
+async fn snapshot(client: &Client) -> Result<String, EngineError> {
+    let seen = client
+        .query_one("SELECT pg_current_snapshot()::text", &[])
+        .await;
+    Ok(seen.map_err(failed())?.get(0))
+}
+
+impl Reader {
+    async fn run(&self, sql: &str) -> Result<(), EngineError> {
+        self.client.batch_execute(sql).await.map_err(failed())
+    }
+
+    async fn hold(&self, holds_one: bool) -> Result<String, EngineError> {
+        if holds_one {
+            self.run("ROLLBACK").await?;
+        }
+        self.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SAVEPOINT part")
+            .await?;
+        snapshot(&self.client).await
+    }
+
+    /// Adds parts from a place on. Answers where it stopped, unless it came to the database's end.
+    async fn read(
+        &self,
+        from: Rotation,
+        deadline: Instant,
+        sums: &mut Checksums,
+    ) -> Result<Option<Rotation>, EngineError> {
+        let tables = self.client.query(TABLES, &[&from.table]).await;
+        for row in tables.map_err(failed())? {
+            let table: String = row.get(0);
+            let first = from.from.as_ref().filter(|_| table == from.table);
+            let mut page = Some(first.and_then(|page| page.parse().ok()).unwrap_or(0));
+            while let Some(first) = page {
+                if !sums.parts.is_empty()
+                    && (Instant::now() >= deadline || self.is_in_the_way().await?)
+                {
+                    return Ok(Some(Rotation {
+                        database: self.database.clone(),
+                        table,
+                        from: Some(first.to_string()),
+                    }));
+                }
+                let read = unless_refused(self.part(&table, first).await)?;
+                // This gives the table's lock back, and keeps the snapshot.
+                self.run("ROLLBACK TO part").await?;
+                let Some((part, next)) = read else {
+                    sums.unread.insert(format!("{}.{table}", self.database));
+                    break;
+                };
+                sums.parts.push(part);
+                page = next;
+            }
+        }
+        Ok(None)
+    }
+
+    /// The part that begins with a page, and the first page of the next one.
+    async fn part(
+        &self,
+        table: &str,
+        first: i64,
+    ) -> Result<(Part, Option<i64>), tokio_postgres::Error> {
+        let pages: i64 = self.client.query_one(PAGES, &[&table]).await?.get(0);
+        let next = Some(first + PART_PAGES).filter(|next| *next < pages);
+        let end = next
+            .map(|next| format!("AND r.ctid < '({next},0)'"))
+            .unwrap_or_default();
+        // A cast to text could be a user's function.
+        let query = format!(
+            "SELECT concat(count(*), ' ', sum(hashtextextended(textin(record_out(ROW(r.*))) COLLATE \"C\", 0))) \
+             FROM ONLY {table} r WHERE r.ctid >= '({first},0)' {end}"
+        );
+        let part = Part {
+            database: self.database.clone(),
+            table: table.to_owned(),
+            answer: self.client.query_one(&query, &[]).await?.get(0),
+            query,
+            is_certain: true,
+        };
+        Ok((part, next))
+    }
+
+    async fn is_in_the_way(&self) -> Result<bool, EngineError> {
+        let found = self.client.query_one(IS_IN_THE_WAY, &[]).await;
+        Ok(found.map_err(failed())?.get(0))
+    }
+
+    async fn doubt_changed(&self, sums: &mut Checksums) -> Result<(), EngineError> {
+        self.run("ROLLBACK").await?;
+        let rows = self.client.query(UNCHANGED, &[&sums.seen]).await;
+        let unchanged: BTreeSet<String> = rows
+            .map_err(failed())?
+            .iter()
+            .map(|row| row.get(0))
+            .collect();
+        sums.doubt(|part| part.database == self.database && !unchanged.contains(&part.table));
+        Ok(())
+    }
+}
+
+fn failed() -> impl FnOnce(tokio_postgres::Error) -> EngineError {
+    sql_error(DOING)
+}
+
+/// None where the server refused a query about one table: it may be locked, or gone.
+fn unless_refused<T>(asked: Result<T, tokio_postgres::Error>) -> Result<Option<T>, EngineError> {
+    match asked {
+        Err(error) if error.as_db_error().is_some() => {
+            tracing::info!(error = %failed()(error), "a table gives no checksum");
+            Ok(None)
+        }
+        asked => asked.map(Some).map_err(failed()),
+    }
+}

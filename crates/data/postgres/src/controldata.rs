@@ -1,0 +1,128 @@
+//! The output of `pg_controldata` for a data folder.
+
+use std::collections::BTreeMap;
+
+use quorate_engines::{EngineError, TimelineId, WalPosition};
+
+/// The telling part of a data folder's control file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ControlData {
+    /// In PostgreSQL's words: `shut down`, `in production`, `shut down in recovery`, …
+    pub state: String,
+    /// The same number in a primary and all that were copied from it.
+    pub system_identifier: u64,
+    /// The timeline of the last checkpoint.
+    pub timeline: TimelineId,
+    /// Where the last checkpoint stands.
+    pub checkpoint: WalPosition,
+    /// How far recovery must go before the data is consistent; zero when it need not.
+    pub min_recovery_end: WalPosition,
+    /// The size of a file of the log.
+    pub segment_bytes: u64,
+    /// The settings of the primary that a follower's must not be below, under the names of the configuration file
+    /// (PostgreSQL's manual, "Hot Standby", "Administrator's Overview").
+    pub floors: BTreeMap<String, u64>,
+}
+
+/// The settings that a follower's must not be below: the name in the control file, that in the configuration file, and
+/// PostgreSQL's default.
+const FLOORS: [(&str, &str, u64); 4] = [
+    ("max_connections setting", "max_connections", 100),
+    ("max_worker_processes setting", "max_worker_processes", 8),
+    ("max_prepared_xacts setting", "max_prepared_transactions", 0),
+    (
+        "max_locks_per_xact setting",
+        "max_locks_per_transaction",
+        64,
+    ),
+];
+
+/// Raises settings to at least these numbers.
+///
+/// A default that is enough stays unwritten: a server asks for a restart when such a line leaves its file again.
+pub fn raise_to(settings: &mut BTreeMap<String, String>, floors: &BTreeMap<String, u64>) {
+    for (_, name, default) in FLOORS {
+        let own = settings
+            .get(name)
+            .map_or(Some(default), |value| value.parse().ok());
+        if let Some(floor) = floors
+            .get(name)
+            .filter(|floor| own.is_none_or(|own| own < **floor))
+        {
+            settings.insert(name.to_owned(), floor.to_string());
+        }
+    }
+}
+
+impl ControlData {
+    /// Whether the server was stopped in order.
+    #[must_use]
+    pub fn shut_down(&self) -> bool {
+        self.state == "shut down" || self.state == "shut down in recovery"
+    }
+
+    /// Reads the tool's output (C locale).
+    pub(crate) fn parse(text: &str) -> Result<ControlData, EngineError> {
+        let field = |name: &'static str| {
+            text.lines()
+                .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
+                .map(str::trim)
+                .ok_or_else(|| unexpected(name, text))
+        };
+        fn read<T: std::str::FromStr>(name: &str, text: &str) -> Result<T, EngineError> {
+            text.parse().map_err(|_| unexpected(name, text))
+        }
+        Ok(ControlData {
+            state: field("Database cluster state")?.to_owned(),
+            system_identifier: read("system identifier", field("Database system identifier")?)?,
+            timeline: TimelineId(read("timeline", field("Latest checkpoint's TimeLineID")?)?),
+            checkpoint: read("checkpoint", field("Latest checkpoint location")?)?,
+            min_recovery_end: read("recovery end", field("Minimum recovery ending location")?)?,
+            segment_bytes: read("segment size", field("Bytes per WAL segment")?)?,
+            floors: FLOORS
+                .iter()
+                .map(|(control, name, _)| Ok((String::from(*name), read(name, field(control)?)?)))
+                .collect::<Result<_, EngineError>>()?,
+        })
+    }
+}
+
+fn unexpected(what: &str, answer: &str) -> EngineError {
+    EngineError::Unexpected {
+        doing: format!("read `{what}` from pg_controldata"),
+        answer: answer.chars().take(400).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = "\
+pg_control version number:            1300
+Database system identifier:           7300000000000000001
+Database cluster state:               shut down in recovery
+Latest checkpoint location:           0/3000060
+Latest checkpoint's TimeLineID:       2
+Minimum recovery ending location:     0/3000110
+max_connections setting:              112
+max_worker_processes setting:         8
+max_prepared_xacts setting:           0
+max_locks_per_xact setting:           64
+Bytes per WAL segment:                4194304
+";
+
+    #[test]
+    fn the_tools_output_is_read() {
+        let control = ControlData::parse(TEXT).unwrap();
+        assert_eq!(control.timeline, TimelineId(2));
+        assert_eq!(control.checkpoint.to_string(), "0/3000060");
+        assert_eq!(control.system_identifier, 7_300_000_000_000_000_001);
+        assert_eq!(control.segment_bytes, 4 << 20);
+        assert!(control.shut_down());
+        assert_eq!(control.floors["max_connections"], 112);
+        assert_eq!(control.floors["max_locks_per_transaction"], 64);
+        assert!(ControlData::parse("").is_err());
+        assert!(ControlData::parse(&TEXT.replace("0/3000060", "mars")).is_err());
+    }
+}

@@ -1,0 +1,336 @@
+//! Finds the PostgreSQL installations of this machine.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+use std::fmt;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use quorate_engines::{EngineError, EngineRoot, Place, View, said_by};
+
+/// The programs without which an installation is of no use here.
+const PROGRAMS: [&str; 6] = [
+    "postgres",
+    "initdb",
+    "pg_basebackup",
+    "pg_controldata",
+    "pg_ctl",
+    "pg_rewind",
+];
+
+/// Older ones lack options of their tools, and functions, that are asked for here.
+const MAJOR_MIN: u32 = 14;
+/// Where Debian and its relatives put each major version.
+const DEBIAN_ROOT: &str = "/usr/lib/postgresql";
+
+/// Folders of programs in roots, besides Debian's: of Red Hat's packages, of builds of one's own, of some images.
+const ROOT_BINS: [&str; 4] = [
+    "/usr/local/bin",
+    "/usr/bin",
+    "/usr/local/pgsql/bin",
+    "/opt/bitnami/postgresql/bin",
+];
+
+/// Where libraries lie beside the folder of programs: Debian's and Red Hat's packages, and a build of one's own.
+const LIBRARY_FOLDERS: [&str; 3] = ["lib", "lib/postgresql", "lib64/postgresql"];
+
+/// A message that the server has only where it was built with LDAP (`auth.c`).
+const OF_LDAP: &[u8] = b"could not initialize LDAP";
+
+/// An engine's version: `15.18`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct EngineVersion {
+    /// The major version, as in 15.
+    pub major: u32,
+    /// The minor version, as in 18; 0 for a development or beta version.
+    pub minor: u32,
+}
+
+impl fmt::Display for EngineVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.major, self.minor)
+    }
+}
+
+/// A complete installation of PostgreSQL.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PostgresInstall {
+    place: Place,
+    bin: PathBuf,
+    version: EngineVersion,
+    asks_directories: bool,
+    /// The stamp of the server's program before it was asked for its version.
+    stamp: Option<(u64, i64, i64)>,
+}
+
+impl PostgresInstall {
+    /// Looks at one folder of programs.
+    ///
+    /// # Errors
+    /// [`EngineError::NotInstalled`] names the program that is missing, or the version that cannot
+    /// be read.
+    pub fn open(bin: &Path) -> Result<PostgresInstall, EngineError> {
+        PostgresInstall::look(Place::default(), bin)
+    }
+
+    /// The complete installations of a root, newest version first.
+    ///
+    /// # Errors
+    /// [`EngineError::Root`] when one is there that cannot be run on this host, or is too old.
+    pub fn open_in(root: &EngineRoot) -> Result<Vec<PostgresInstall>, EngineError> {
+        let place = Place::within(root);
+        let debian = root.names(Path::new(DEBIAN_ROOT)).into_iter();
+        let debian = debian.map(|major| Path::new(DEBIAN_ROOT).join(major).join("bin"));
+        let bins = debian.chain(ROOT_BINS.map(PathBuf::from));
+        let mut found: Vec<PostgresInstall> = Vec::new();
+        for bin in bins.filter(|bin| place.is_file(&bin.join("postgres"))) {
+            root.check_program(&bin.join("postgres"))?;
+            root.check_locales()?;
+            let install = PostgresInstall::look(place.clone(), &bin).map_err(|e| match e {
+                EngineError::NotInstalled { detail } => root.refuse(detail),
+                other => other,
+            })?;
+            if found.iter().all(|known| known.version != install.version) {
+                found.push(install);
+            }
+        }
+        found.sort_by_key(|install| std::cmp::Reverse(install.version));
+        Ok(found)
+    }
+
+    /// The same programs, with the version that they have at this moment.
+    ///
+    /// # Errors
+    /// As [`PostgresInstall::open`].
+    pub fn look_again(&self) -> Result<PostgresInstall, EngineError> {
+        // A client may be waiting for this start, and asking the program takes tens of milliseconds.
+        if self.stamp.is_some() && self.stamp == self.place.stamp(&self.bin.join("postgres")) {
+            return Ok(self.clone());
+        }
+        PostgresInstall::look(self.place.clone(), &self.bin)
+    }
+
+    fn look(place: Place, bin: &Path) -> Result<PostgresInstall, EngineError> {
+        let wrong = |detail: String| EngineError::NotInstalled { detail };
+        if let Some(missing) = PROGRAMS.iter().find(|name| !place.is_file(&bin.join(name))) {
+            return Err(wrong(format!("`{}` has no {missing}", bin.display())));
+        }
+        let stamp = place.stamp(&bin.join("postgres"));
+        let text = said_by(&mut place.command(&bin.join("postgres"), &["--version"], &[]))
+            .map_err(|error| wrong(format!("{}/postgres cannot be run: {error}", bin.display())))?;
+        let version = parse_version(&text).ok_or_else(|| {
+            wrong(format!(
+                "{}/postgres --version says `{}`",
+                bin.display(),
+                text.trim()
+            ))
+        })?;
+        if version.major < MAJOR_MIN {
+            return Err(wrong(format!(
+                "{} has PostgreSQL {version}, and {MAJOR_MIN} is the oldest that is run here",
+                bin.display()
+            )));
+        }
+        let program = place
+            .read(&bin.join("postgres"))
+            .map_err(|error| wrong(format!("{}/postgres: {error}", bin.display())))?;
+        Ok(PostgresInstall {
+            place,
+            bin: bin.to_path_buf(),
+            version,
+            asks_directories: memchr::memmem::find(&program, OF_LDAP).is_some(),
+            stamp,
+        })
+    }
+
+    /// Whether the server was built with LDAP: without it, a rule that names it keeps the server from starting.
+    #[must_use]
+    pub fn asks_directories(&self) -> bool {
+        self.asks_directories
+    }
+
+    /// Why users cannot come in with tokens; none where they can.
+    #[must_use]
+    pub fn lacks_tokens(&self) -> Option<String> {
+        (!self.asks_directories).then(|| {
+            format!(
+                "PostgreSQL {} was built without LDAP, which it needs to verify tokens. Install a build with LDAP, such as \
+                 Debian's.",
+                self.version
+            )
+        })
+    }
+
+    /// The installation's version.
+    #[must_use]
+    pub fn version(&self) -> EngineVersion {
+        self.version
+    }
+
+    /// The folder of its programs.
+    #[must_use]
+    pub fn bin(&self) -> &Path {
+        &self.bin
+    }
+
+    /// Whether a library can be loaded by its name alone; none where it is not known in which folder libraries are.
+    #[must_use]
+    pub fn has_library(&self, name: &str) -> Option<bool> {
+        let prefix = self.bin.parent()?;
+        let mut folders = LIBRARY_FOLDERS.iter().map(|folder| prefix.join(folder));
+        // Each installation has this one.
+        let folder = folders.find(|folder| self.place.is_file(&folder.join("plpgsql.so")))?;
+        let library = folder.join(name).with_extension("so");
+        Some(self.place.is_file(&library))
+    }
+
+    /// The root that it lies in; none when it lies on the host.
+    #[must_use]
+    pub fn root(&self) -> Option<&EngineRoot> {
+        self.place.root()
+    }
+
+    /// The path of one of its programs, as servers see it.
+    #[must_use]
+    pub fn program(&self, name: &str) -> PathBuf {
+        self.bin.join(name)
+    }
+
+    /// A command that runs one of its programs for what it prints. Of the host's folders it is sure to see those that are
+    /// `shown`.
+    pub(crate) fn command(&self, name: &str, args: &[&str], shown: &[&Path]) -> Command {
+        self.place.command(&self.program(name), args, shown)
+    }
+
+    /// What a program below a guard sees, with these folders of the host.
+    pub(crate) fn view(&self, shown: &[&Path]) -> View {
+        self.place.view(&[&self.program("postgres")], shown)
+    }
+
+    /// Where its programs lie.
+    pub(crate) fn place(&self) -> &Place {
+        &self.place
+    }
+
+    /// Where modules for its servers are kept, below the node's folder of modules.
+    #[must_use]
+    pub fn modules(&self, of_node: &Path) -> PathBuf {
+        self.place.modules(of_node)
+    }
+}
+
+/// Every complete installation in `configured`, in Debian's folders and on PATH, newest version
+/// first; one a version, earlier places first.
+///
+/// # Errors
+/// [`EngineError::NotInstalled`] when there is none, with what was incomplete.
+pub fn find_postgres(configured: &[PathBuf]) -> Result<Vec<PostgresInstall>, EngineError> {
+    let mut found: BTreeMap<EngineVersion, PostgresInstall> = BTreeMap::new();
+    let mut complaints = Vec::new();
+    let mut seen = BTreeSet::new();
+    for bin in candidates(configured) {
+        if !bin.join("postgres").is_file() && !configured.contains(&bin) {
+            continue;
+        }
+        if !seen.insert(fs::canonicalize(&bin).unwrap_or_else(|_| bin.clone())) {
+            continue;
+        }
+        match PostgresInstall::open(&bin) {
+            Ok(install) => {
+                found.entry(install.version).or_insert(install);
+            }
+            Err(EngineError::NotInstalled { detail }) => complaints.push(detail),
+            Err(other) => return Err(other),
+        }
+    }
+    if found.is_empty() {
+        complaints.insert(0, format!("looked in {DEBIAN_ROOT}/*/bin and on PATH"));
+        return Err(EngineError::NotInstalled {
+            detail: complaints.join("; "),
+        });
+    }
+    Ok(found.into_values().rev().collect())
+}
+
+fn candidates(configured: &[PathBuf]) -> Vec<PathBuf> {
+    let mut bins = configured.to_vec();
+    if let Ok(entries) = fs::read_dir(DEBIAN_ROOT) {
+        let mut debian: Vec<PathBuf> = entries.flatten().map(|e| e.path().join("bin")).collect();
+        debian.sort();
+        bins.extend(debian);
+    }
+    if let Some(path) = env::var_os("PATH") {
+        bins.extend(env::split_paths(&path).filter(|p| p.is_absolute()));
+    }
+    bins
+}
+
+/// Reads `postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)`, `… 17beta1`.
+fn parse_version(text: &str) -> Option<EngineVersion> {
+    let rest = text.trim().strip_prefix("postgres (PostgreSQL) ")?;
+    let number: String = rest
+        .chars()
+        .take_while(|c| c.is_ascii_digit() || *c == '.')
+        .collect();
+    let mut parts = number.split('.');
+    Some(EngineVersion {
+        major: parts.next()?.parse().ok()?,
+        minor: parts.next().and_then(|p| p.parse().ok()).unwrap_or(0),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_read_as_postgres_prints_them() {
+        let version = |text| parse_version(text).map(|v| v.to_string());
+        assert_eq!(
+            version("postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)\n").as_deref(),
+            Some("15.18")
+        );
+        assert_eq!(
+            version("postgres (PostgreSQL) 17beta1").as_deref(),
+            Some("17.0")
+        );
+        assert_eq!(version("mariadbd  Ver 10.11"), None);
+        assert_eq!(version(""), None);
+    }
+
+    #[test]
+    fn an_incomplete_folder_is_refused_with_the_missing_program() {
+        let empty = tempfile::tempdir().unwrap();
+        let error = PostgresInstall::open(empty.path()).unwrap_err().to_string();
+        assert!(error.contains("has no postgres"), "{error}");
+        assert!(error.contains("apt-get install postgresql"), "{error}");
+    }
+
+    #[test]
+    fn libraries_are_looked_for_where_the_server_does() {
+        let found = find_postgres(&[]).expect("PostgreSQL must be installed to run these tests");
+        assert_eq!(found[0].has_library("pg_stat_statements"), Some(true));
+        assert_eq!(found[0].has_library("no_such_library"), Some(false));
+        assert!(found[0].asks_directories());
+        let prefix = tempfile::tempdir().unwrap();
+        let elsewhere = PostgresInstall {
+            place: Place::default(),
+            bin: prefix.path().join("bin"),
+            version: found[0].version(),
+            stamp: None,
+            asks_directories: true,
+        };
+        assert_eq!(elsewhere.has_library("pg_stat_statements"), None);
+    }
+
+    #[test]
+    fn the_installed_versions_come_newest_first() {
+        let found = find_postgres(&[]).expect("PostgreSQL must be installed to run these tests");
+        assert!(
+            found
+                .windows(2)
+                .all(|pair| pair[0].version() > pair[1].version())
+        );
+    }
+}

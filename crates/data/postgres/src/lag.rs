@@ -1,0 +1,74 @@
+//! How far a follower is behind its upstream, and why.
+
+use std::time::{Duration, Instant};
+
+use quorate_engines::{EngineError, ReplayWait, millis};
+
+use crate::probe::{ask, get, position, unexpected};
+use crate::running::RunningPostgres;
+
+/// How far a follower lags behind what it knows of its upstream.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct FollowerLag {
+    /// Bytes of log that the upstream has sent word of and that are not applied.
+    pub bytes: u64,
+    /// The lag in milliseconds, at most; 0 when everything received is applied.
+    /// `None` when it has neither applied a commit nor caught up since its start.
+    pub ms: Option<u64>,
+    /// Whether it streams at this moment: else the figures stand still while the lag grows.
+    pub streaming: bool,
+    /// Whether it has stopped to apply what it receives: on order, or because its upstream was given more of something
+    /// than it has, as of `max_connections`. Then it goes on once it was started with as much.
+    pub paused: bool,
+    /// Why it applies nothing at this moment.
+    pub wait: Option<ReplayWait>,
+}
+
+impl RunningPostgres {
+    /// How far a follower lags; `None` on a server that does not follow.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`], [`EngineError::Unexpected`].
+    pub async fn follower_lag(&self) -> Result<Option<FollowerLag>, EngineError> {
+        const QUERY: &str = "
+            SELECT pg_is_in_recovery(),
+                   greatest(w.latest_end_lsn, pg_last_wal_receive_lsn())::text,
+                   pg_last_wal_replay_lsn()::text,
+                   extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8,
+                   coalesce(w.status = 'streaming', false),
+                   CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
+                   (SELECT wait_event = 'RecoveryApplyDelay' FROM pg_stat_get_activity(NULL)
+                     WHERE backend_type = 'startup'
+                       AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^Recovery(Conflict|ApplyDelay)'))
+              FROM (SELECT 1) one LEFT JOIN pg_stat_wal_receiver w ON true";
+        let rows = ask(&*self.admin().await?, "ask for the lag", QUERY, &[]).await?;
+        let row = rows.first().ok_or_else(|| unexpected("no row"))?;
+        if !get::<bool>(row, 0)? {
+            return Ok(None);
+        }
+        let replay = position(row, 2)?.unwrap_or_default();
+        let bytes = position(row, 1)?.unwrap_or(replay).bytes_since(replay);
+        let commit_age = get::<Option<f64>>(row, 3)?
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds.max(0.0)).ok());
+        let streaming: bool = get(row, 4)?;
+        let (mut caught_up_at, now) = (self.caught_up_at.lock().await, Instant::now());
+        if streaming && bytes == 0 {
+            *caught_up_at = Some(now);
+        }
+        // The age of the last applied commit includes the time for which the upstream was idle before the lag began.
+        let behind_for = caught_up_at.filter(|_| streaming).map(|at| now - at);
+        Ok(Some(FollowerLag {
+            bytes,
+            ms: commit_age.into_iter().chain(behind_for).min().map(millis),
+            streaming,
+            paused: get::<Option<bool>>(row, 5)?.unwrap_or(false),
+            wait: get::<Option<bool>>(row, 6)?.map(|is_delay| {
+                if is_delay {
+                    ReplayWait::Delay
+                } else {
+                    ReplayWait::Session
+                }
+            }),
+        }))
+    }
+}

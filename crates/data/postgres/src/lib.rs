@@ -1,0 +1,80 @@
+//! One PostgreSQL member: its folder, its configuration, its server, and the questions asked of it.
+//!
+//! `quorate-engines` supervises the process. This crate must not know who should lead, or what the catalog says.
+
+mod activity;
+mod admin;
+mod archiving;
+mod barrier;
+mod cancel;
+mod catalogue;
+mod check;
+mod checksums;
+mod config;
+mod conninfo;
+mod controldata;
+mod discover;
+mod error;
+mod lag;
+mod locales;
+mod logical_slots;
+mod modules;
+mod preload;
+mod probe;
+mod replay;
+mod roles;
+mod running;
+mod seen;
+mod server;
+pub mod shared_files;
+mod shared_standby;
+mod sql;
+mod stream;
+mod temporary;
+mod timelines;
+mod token_users;
+mod tools;
+mod trial;
+mod unreplicated;
+mod upgrade;
+mod upkeep;
+mod wal;
+mod writes;
+
+pub use archiving::ARCHIVE_SLOT;
+pub use barrier::waits_from_start;
+pub use cancel::CancelOutcome;
+pub use catalogue::describe_settings;
+pub use check::check_data;
+pub use config::PostgresConfig;
+pub use conninfo::Upstream;
+pub use controldata::{ControlData, raise_to};
+pub use discover::{EngineVersion, PostgresInstall, find_postgres};
+pub use lag::FollowerLag;
+pub use logical_slots::{CarriedSlots, LostSlot, SlotRecorder, SlotRetention, SlotTakeover};
+pub use modules::MAJORS as MODULE_MAJORS;
+pub use probe::{
+    ReplicationPeer, ReplicationSlot, ServerState, create_slot, drop_slot, end_async_streams,
+    log_since_checkpoint, pending_restart, replication_peers, server_state, slots, sync_waiters,
+    waiting_for_sync,
+};
+pub use roles::{Bootstrap, bootstrap, create_database, set_master_password};
+pub use running::RunningPostgres;
+pub use server::{PostgresHost, PostgresServer};
+pub use sql::PostgresUpgradeTool;
+pub use token_users::keep_password_users;
+pub use tools::{PostgresTools, RewindOutcome};
+pub use trial::{describe_postgres, try_postgres};
+pub use unreplicated::unreplicated;
+pub use upgrade::{PostgresUpgrade, analyze, renew_roles};
+pub use upkeep::keep_up;
+pub use writes::{end_writes_before, server_time};
+
+/// The administrator's role: superuser, over the Unix socket only.
+pub const ADMIN_ROLE: &str = "rdsadmin";
+/// The database that the administrator connects to once it is there; nobody else may.
+pub const ADMIN_DATABASE: &str = "rdsadmin";
+/// The role that copies, follows and rewinds; comes with a client certificate of that name only.
+pub const REPLICATION_ROLE: &str = "rdsrepladmin";
+/// The role whose members come in with tokens, where the instance offers that.
+pub const TOKEN_ROLE: &str = "rds_iam";

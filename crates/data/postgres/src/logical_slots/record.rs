@@ -1,0 +1,110 @@
+//! The record of a primary's logical slots: one row in the administrator's database.
+
+use quorate_engines::{EngineError, WalPosition};
+use serde::{Deserialize, Serialize};
+use tokio_postgres::Client;
+
+use super::holds::Xid;
+use crate::probe::{ask, get};
+use crate::roles::{literal, run};
+
+/// The number is the format's version. Another format gets another table.
+const TABLE: &str = "public.logical_slots_1";
+
+/// All logical slots of a primary at one moment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SlotRecord {
+    /// The primary that wrote it.
+    pub(super) author: String,
+    pub(super) slots: Vec<RecordedSlot>,
+}
+
+/// One logical slot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RecordedSlot {
+    pub(super) name: String,
+    /// The error says why the slot cannot be carried.
+    pub(super) copy: Result<SlotCopy, String>,
+}
+
+/// A slot's positions and files, from which another server can create it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SlotCopy {
+    /// The object id of its database.
+    pub(super) database: u32,
+    pub(super) catalog_xmin: Xid,
+    pub(super) restart: WalPosition,
+    pub(super) confirmed: WalPosition,
+    /// Its state file in hex, for its plugin and options. The positions in there may be older.
+    pub(super) state: String,
+    /// Without it, decoding from `restart` would pass over the transactions that were running there.
+    pub(super) snapshot: Option<SnapshotFile>,
+    /// The files in `pg_logical/mappings` that it needs. A standby writes them itself, from the log.
+    pub(super) mappings: Vec<String>,
+}
+
+/// A file in `pg_logical/snapshots`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SnapshotFile {
+    pub(super) name: String,
+    pub(super) hex: String,
+}
+
+/// The copies of those slots that can be carried.
+pub(super) fn copies(slots: &[RecordedSlot]) -> impl Iterator<Item = &SlotCopy> {
+    slots.iter().filter_map(|slot| slot.copy.as_ref().ok())
+}
+
+impl SlotRecord {
+    /// The oldest log that a slot needs.
+    pub(super) fn restart(&self) -> Option<WalPosition> {
+        copies(&self.slots).map(|copy| copy.restart).min()
+    }
+
+    /// The record that a server has.
+    pub(super) async fn read(admin: &Client) -> Result<Option<SlotRecord>, EngineError> {
+        const DOING: &str = "read the record of logical slots";
+        if !has_table(admin).await? {
+            return Ok(None);
+        }
+        let rows = ask(admin, DOING, &format!("SELECT record FROM {TABLE}"), &[]).await?;
+        let Some(row) = rows.first() else {
+            return Ok(None);
+        };
+        serde_json::from_str(get(row, 0)?).map_err(|error| EngineError::Unexpected {
+            doing: DOING.to_owned(),
+            answer: error.to_string(),
+        })
+    }
+
+    /// Replaces the server's record, in one transaction.
+    pub(super) async fn write(&self, admin: &Client) -> Result<(), EngineError> {
+        if !has_table(admin).await? {
+            let create = format!("CREATE TABLE {TABLE} (record text NOT NULL)");
+            run(admin, "create the table of logical slots", &create).await?;
+        }
+        let record = serde_json::to_string(self).expect("records are plain data");
+        let replace = format!("WITH old AS (DELETE FROM {TABLE}) INSERT INTO {TABLE} VALUES ($1)");
+        ask(admin, "record the logical slots", &replace, &[&record]).await?;
+        Ok(())
+    }
+
+    /// Removes the server's record, if it has one.
+    pub(super) async fn remove(admin: &Client) -> Result<(), EngineError> {
+        if !has_table(admin).await? {
+            return Ok(());
+        }
+        run(
+            admin,
+            "remove the record of logical slots",
+            &format!("DELETE FROM {TABLE}"),
+        )
+        .await
+    }
+}
+
+async fn has_table(admin: &Client) -> Result<bool, EngineError> {
+    let query = format!("SELECT WHERE to_regclass({}) IS NOT NULL", literal(TABLE));
+    let rows = ask(admin, "look for the table of logical slots", &query, &[]).await?;
+    Ok(!rows.is_empty())
+}

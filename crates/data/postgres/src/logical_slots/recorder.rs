@@ -1,0 +1,218 @@
+//! The primary's side: keeps the record up to date, and the catalog hold behind it.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use quorate_engines::EngineError;
+use tokio_postgres::{Client, Row};
+
+use super::files::{first_snapshot, mappings_from};
+use super::holds::{LOG_HOLD, Xid, held_catalog, hold_catalog, hold_log, logs_logically};
+use super::record::{RecordedSlot, SlotCopy, SlotRecord, copies};
+use crate::probe::{ask, get, position};
+use crate::running::RunningPostgres;
+
+/// How often the progress of consumers is recorded. They may get the changes of this time again after a failover.
+const RECORD_EVERY: Duration = Duration::from_secs(2);
+/// How often the slots are read in one round while they keep moving.
+const TRIES_MAX: u32 = 5;
+/// The file with which backends ask for a record (`module/slot_changes.c`).
+const REQUEST: &str = "pg_stat_tmp/quorate_slots";
+
+/// Records the logical slots of one run of a server that takes writes.
+#[derive(Debug, Default)]
+pub struct SlotRecorder {
+    /// Whether the server runs with `wal_level = logical`; none before the first round.
+    is_logical: Option<bool>,
+    /// The record that the table holds; none while that is unknown.
+    written: Option<Written>,
+}
+
+#[derive(Debug)]
+struct Written {
+    record: Option<SlotRecord>,
+    compared_at: Instant,
+}
+
+impl SlotRecorder {
+    /// One round. `author` names this primary; without one there is no standby, and nothing is recorded or held.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`]. The last record stays valid.
+    pub async fn keep(
+        &mut self,
+        server: &RunningPostgres,
+        author: Option<&str>,
+    ) -> Result<(), EngineError> {
+        let admin = server.admin().await?;
+        if self.is_logical.is_none() {
+            // It is left from the server's time as a standby.
+            hold_log(&admin, None).await?;
+            self.is_logical = Some(logs_logically(&admin).await?);
+        }
+        let author = author.filter(|_| self.is_logical == Some(true));
+        let request =
+            take_request(server).map_err(EngineError::io("take a request to record slots"))?;
+        if request.is_some() || self.is_due(author) {
+            self.record(server, &admin, author).await?;
+        }
+        let answered = request.map_or(Ok(()), fs::remove_file);
+        answered.map_err(EngineError::io("answer a request to record slots"))
+    }
+
+    fn is_due(&self, author: Option<&str>) -> bool {
+        let Some(written) = &self.written else {
+            return true;
+        };
+        let before = written.record.as_ref().map(|record| record.author.as_str());
+        before != author || (author.is_some() && written.compared_at.elapsed() >= RECORD_EVERY)
+    }
+
+    async fn record(
+        &mut self,
+        server: &RunningPostgres,
+        admin: &Client,
+        author: Option<&str>,
+    ) -> Result<(), EngineError> {
+        let record = match author {
+            Some(author) => Some(SlotRecord {
+                author: author.to_owned(),
+                slots: capture(server, admin).await?,
+            }),
+            None => None,
+        };
+        // After a failure from here on, it is unknown what the table holds.
+        if self
+            .written
+            .take()
+            .is_none_or(|written| written.record != record)
+        {
+            match &record {
+                Some(record) => record.write(admin).await?,
+                None => SlotRecord::remove(admin).await?,
+            }
+        }
+        // Only now: whatever `VACUUM` removes next lies behind the record in the log.
+        let needed = record
+            .as_ref()
+            .and_then(|record| oldest_xmin(&record.slots));
+        if held_catalog(admin).await? != needed {
+            hold_catalog(admin, needed).await?;
+        }
+        let compared_at = Instant::now();
+        self.written = Some(Written {
+            record,
+            compared_at,
+        });
+        Ok(())
+    }
+}
+
+/// Takes the backends' request, so that later ones make another. Its removal lets them go on.
+fn take_request(server: &RunningPostgres) -> io::Result<Option<PathBuf>> {
+    let request = server.paths().data().join(REQUEST);
+    let taken = request.with_extension("taken");
+    // One from a round that failed comes first.
+    if taken.try_exists()? {
+        return Ok(Some(taken));
+    }
+    match fs::rename(request, &taken) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        renamed => renamed.map(|()| Some(taken)),
+    }
+}
+
+fn oldest_xmin(slots: &[RecordedSlot]) -> Option<Xid> {
+    copies(slots)
+        .map(|copy| copy.catalog_xmin)
+        .reduce(Xid::older)
+}
+
+/// The slots with their files, covered by the catalog hold.
+///
+/// Until the hold is set and the files are read, only the slot itself keeps what it needs. So it must not have moved meanwhile.
+async fn capture(
+    server: &RunningPostgres,
+    admin: &Client,
+) -> Result<Vec<RecordedSlot>, EngineError> {
+    let mut seen = list(admin).await?;
+    if !server.guards_commits() {
+        return Ok(given_up(seen, "the primary ran without Quorate's module"));
+    }
+    for _ in 0..TRIES_MAX {
+        let Some(needed) = oldest_xmin(&seen) else {
+            return Ok(seen);
+        };
+        let held = held_catalog(admin).await?;
+        if held.is_none_or(|held| held.older(needed) != held)
+            && let Err(error) = hold_catalog(admin, Some(needed)).await
+        {
+            return Ok(given_up(seen, &format!("the primary could not {error}")));
+        }
+        let complete = with_files(server, seen.clone());
+        let again = list(admin).await?;
+        if starting_points(&seen).eq(starting_points(&again)) {
+            return complete;
+        }
+        seen = again;
+    }
+    Err(EngineError::Unexpected {
+        doing: String::from("read the logical slots"),
+        answer: format!("they moved {TRIES_MAX} times in a row"),
+    })
+}
+
+fn starting_points(slots: &[RecordedSlot]) -> impl Iterator<Item = impl PartialEq> {
+    copies(slots).map(|copy| (copy.catalog_xmin, copy.restart, &copy.state))
+}
+
+fn given_up(mut slots: Vec<RecordedSlot>, why: &str) -> Vec<RecordedSlot> {
+    for slot in &mut slots {
+        slot.copy = Err(why.to_owned());
+    }
+    slots
+}
+
+fn with_files(
+    server: &RunningPostgres,
+    mut slots: Vec<RecordedSlot>,
+) -> Result<Vec<RecordedSlot>, EngineError> {
+    for copy in slots.iter_mut().filter_map(|slot| slot.copy.as_mut().ok()) {
+        copy.snapshot = first_snapshot(server.paths(), &(copy.restart..=copy.confirmed))?;
+        copy.mappings = mappings_from(server.paths(), copy.restart)?;
+    }
+    Ok(slots)
+}
+
+/// The slots without their files. One that is still being created has confirmed nothing; one that is being dropped has no state.
+async fn list(admin: &Client) -> Result<Vec<RecordedSlot>, EngineError> {
+    const QUERY: &str = "
+        SELECT slot_name::text, datoid, catalog_xmin::text::oid, restart_lsn::text, confirmed_flush_lsn::text,
+               encode(state, 'hex'), wal_status IS NOT DISTINCT FROM 'lost'
+          FROM pg_replication_slots, pg_read_binary_file('pg_replslot/' || slot_name || '/state', 0, 4096, true) state
+         WHERE slot_type = 'logical' AND NOT temporary AND slot_name <> $1
+           AND confirmed_flush_lsn IS NOT NULL AND state IS NOT NULL
+         ORDER BY slot_name";
+    let rows = ask(admin, "ask for the logical slots", QUERY, &[&LOG_HOLD]).await?;
+    rows.iter().map(slot_of).collect()
+}
+
+fn slot_of(row: &Row) -> Result<RecordedSlot, EngineError> {
+    let is_lost: bool = get(row, 6)?;
+    let copy = match (get(row, 2)?, position(row, 3)?, position(row, 4)?) {
+        (Some(catalog_xmin), Some(restart), Some(confirmed)) if !is_lost => Ok(SlotCopy {
+            database: get(row, 1)?,
+            catalog_xmin: Xid(catalog_xmin),
+            restart,
+            confirmed,
+            state: get(row, 5)?,
+            snapshot: None,
+            mappings: Vec::new(),
+        }),
+        _ => Err(String::from("the primary had already invalidated it")),
+    };
+    let name = get(row, 0)?;
+    Ok(RecordedSlot { name, copy })
+}

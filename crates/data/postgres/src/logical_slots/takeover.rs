@@ -1,0 +1,177 @@
+//! The promotion: creates the recorded slots before any client is let in.
+
+use std::io;
+
+use quorate_engines::{EngineError, durable};
+use tokio_postgres::Client;
+
+use super::files::{mappings_from, missing_segments, slot_folder, snapshots};
+use super::holds::{CATALOG_HOLD, Xid, hold_catalog, hold_log, logs_logically};
+use super::record::{SlotCopy, SlotRecord};
+use crate::error::sql_error;
+use crate::probe::{ask, drop_slot, get, position, server_state};
+use crate::roles::run;
+use crate::running::RunningPostgres;
+
+/// A promotion under way. Both of its steps can be done again.
+#[derive(Debug)]
+pub struct SlotTakeover {
+    /// Why no slot can be carried, if so.
+    obstacle: Option<String>,
+}
+
+/// The outcome of a promotion for the former primary's logical slots.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CarriedSlots {
+    /// The server has all but these.
+    AllBut(Vec<LostSlot>),
+    /// It may have had some, but left no record.
+    Unrecorded,
+}
+
+/// A slot that could not be carried.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostSlot {
+    /// The slot's name.
+    pub name: String,
+    /// The reason, as a clause.
+    pub why: String,
+}
+
+impl SlotTakeover {
+    /// Comes before the promotion, which lets `VACUUM` and checkpoints run. A failure costs the slots, not the promotion.
+    pub async fn prepare(server: &RunningPostgres) -> SlotTakeover {
+        let mut held = hold_everything(server).await;
+        if let Err(error) = &held {
+            // A standby cancels a query that is in the way of its replay.
+            tracing::warn!(%error, "the standby tries once more to keep what logical slots need");
+            held = hold_everything(server).await;
+        }
+        let obstacle = match held {
+            Ok(obstacle) => obstacle.map(str::to_owned),
+            Err(error) => Some(format!("the standby could not {error}")),
+        };
+        SlotTakeover { obstacle }
+    }
+
+    /// Comes after the promotion, and creates the slots that the primary called `author` has recorded.
+    ///
+    /// # Errors
+    /// [`EngineError::Sql`] when the server does not answer.
+    pub async fn finish(
+        self,
+        server: &RunningPostgres,
+        author: &str,
+    ) -> Result<CarriedSlots, EngineError> {
+        let admin = server.admin().await?;
+        let record = match SlotRecord::read(&admin).await {
+            // No second try would read it, and the instance must serve.
+            Err(error @ EngineError::Unexpected { .. }) => {
+                tracing::warn!(%error, "the record of logical slots is unreadable");
+                None
+            }
+            record => record?,
+        };
+        let Some(record) = record.filter(|record| record.author == author) else {
+            return Ok(match logs_logically(&admin).await? {
+                true => CarriedSlots::Unrecorded,
+                false => CarriedSlots::AllBut(Vec::new()),
+            });
+        };
+        let mut lost = Vec::new();
+        for slot in record.slots {
+            // An earlier try may have created it, or PostgreSQL's own synchronization of slots.
+            drop_slot(&admin, &slot.name).await?;
+            let why = match (&slot.copy, &self.obstacle) {
+                (Err(why), _) | (_, Some(why)) => why.clone(),
+                (Ok(copy), None) => match restore(server, &admin, &slot.name, copy).await {
+                    Ok(None) => continue,
+                    Ok(Some(why)) => why.to_owned(),
+                    Err(error) if admin.is_closed() => return Err(error),
+                    Err(error) => format!("the new primary could not {error}"),
+                },
+            };
+            lost.push(LostSlot {
+                name: slot.name,
+                why,
+            });
+        }
+        Ok(CarriedSlots::AllBut(lost))
+    }
+}
+
+/// Keeps all that the last record can need, though that record may not be replayed yet. Answers the obstacle, if there is one.
+async fn hold_everything(server: &RunningPostgres) -> Result<Option<&'static str>, EngineError> {
+    const QUERY: &str = "SELECT oldest_xid::text::oid, redo_lsn::text, pg_is_in_recovery() FROM pg_control_checkpoint()";
+    let admin = server.admin().await?;
+    if !logs_logically(&admin).await? {
+        return Ok(Some("the standby ran without rds.logical_replication"));
+    }
+    if !server.guards_commits() {
+        return Ok(Some("the standby ran without Quorate's module"));
+    }
+    let checkpoint = admin.query_one(QUERY, &[]).await;
+    let checkpoint = checkpoint.map_err(sql_error("ask for the last checkpoint"))?;
+    if !get::<bool>(&checkpoint, 2)? {
+        // An earlier try has promoted it.
+        let is_held = slot_folder(server.paths(), CATALOG_HOLD).exists();
+        return Ok((!is_held).then_some("the new primary has not kept its catalog rows"));
+    }
+    let recorded = SlotRecord::read(&admin)
+        .await?
+        .and_then(|record| record.restart());
+    hold_log(
+        &admin,
+        recorded.into_iter().chain(position(&checkpoint, 1)?).min(),
+    )
+    .await?;
+    hold_catalog(&admin, Some(Xid(get(&checkpoint, 0)?))).await?;
+    Ok(None)
+}
+
+/// Creates one slot, or answers why that would not be safe.
+async fn restore(
+    server: &RunningPostgres,
+    admin: &Client,
+    name: &str,
+    copy: &SlotCopy,
+) -> Result<Option<&'static str>, EngineError> {
+    const DATABASE: &str = "SELECT FROM pg_database WHERE oid = $1 AND datconnlimit <> -2";
+    let paths = server.paths();
+    if ask(
+        admin,
+        "look for the slot's database",
+        DATABASE,
+        &[&copy.database],
+    )
+    .await?
+    .is_empty()
+    {
+        return Ok(Some("its database was dropped"));
+    }
+    let end = server_state(admin).await?.position();
+    if !missing_segments(paths, &(copy.restart..end))?.is_empty() {
+        return Ok(Some(
+            "the standby lacked write-ahead log that the slot needs",
+        ));
+    }
+    let mappings = mappings_from(paths, copy.restart)?;
+    if !copy.mappings.iter().all(|file| mappings.contains(file)) {
+        return Ok(Some(
+            "the standby lacked the files that a rewrite of a system catalog had left for it",
+        ));
+    }
+    if let Some(snapshot) = &copy.snapshot {
+        let file = snapshots(paths).join(&snapshot.name);
+        hex::decode(&snapshot.hex)
+            .map_err(io::Error::other)
+            .and_then(|bytes| durable::write_whole(&file, &bytes, 0o600, &server.account))
+            .map_err(EngineError::io("write the slot's snapshot"))?;
+    }
+    let command = format!(
+        "DO LANGUAGE quorate_slots 'restore {name} {} {} {} {}'",
+        copy.catalog_xmin.0, copy.restart.0, copy.confirmed.0, copy.state
+    );
+    run(admin, "create the slot", &command).await?;
+    Ok(None)
+}

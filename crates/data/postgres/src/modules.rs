@@ -1,0 +1,296 @@
+//! The modules that servers preload: one keeps cancels from ending a commit's wait for the standby, one runs what RDS lets
+//! its master user do and PostgreSQL only a superuser.
+//!
+//! Owns their building; their sources are in `module/`, and say how they work. This program carries each module for each major
+//! version, built with it (`build.rs`); where that one does not do, the host's C compiler builds another. Each is tried by the
+//! server's program before any server is given it: one that cannot be loaded would keep every server from starting. Knows
+//! nothing of members.
+
+use std::env;
+use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Output, Stdio};
+use std::time::Duration;
+
+use quorate_engines::modules::{is_news, make_folder};
+use quorate_engines::{MemberPaths, durable, fnv1a};
+use tokio::io::AsyncWriteExt;
+use tokio::process::Command;
+
+use crate::server::PostgresHost;
+use crate::tools::PostgresTools;
+
+/// One module.
+struct Module {
+    name: &'static str,
+    source: &'static str,
+    /// As built with this program, by major version; empty where there was no compiler.
+    built: [(u32, &'static [u8]); 4],
+    /// What users go without where it cannot be had.
+    loss: &'static str,
+}
+
+macro_rules! module {
+    ($name:literal, $loss:literal) => {
+        Module {
+            name: $name,
+            source: include_str!(concat!(env!("OUT_DIR"), "/", $name, ".c")),
+            built: [
+                (
+                    15,
+                    include_bytes!(concat!(env!("OUT_DIR"), "/", $name, "-15.so")),
+                ),
+                (
+                    16,
+                    include_bytes!(concat!(env!("OUT_DIR"), "/", $name, "-16.so")),
+                ),
+                (
+                    17,
+                    include_bytes!(concat!(env!("OUT_DIR"), "/", $name, "-17.so")),
+                ),
+                (
+                    18,
+                    include_bytes!(concat!(env!("OUT_DIR"), "/", $name, "-18.so")),
+                ),
+            ],
+            loss: $loss,
+        }
+    };
+}
+
+static COMMIT_GUARD: Module = module!(
+    "commit_guard",
+    "pg_cancel_backend is refused, a cancel over TLS or by an administrator acknowledges a commit too early if \
+     that commit is waiting for its standby, and a failover loses logical replication slots"
+);
+static MASTER_USER: Module = module!(
+    "master_user",
+    "the master user cannot create event triggers or untrusted extensions, and rds_replication does not grant logical \
+     replication"
+);
+
+/// Where the modules of one server are; none for one that cannot be had.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Modules {
+    pub(crate) commit_guard: Option<PathBuf>,
+    pub(crate) master_user: Option<PathBuf>,
+}
+
+impl Modules {
+    /// Those for the host's version, put there if they are not yet. `paths` holds data that no server runs on, for the
+    /// trial. Warns once a process of each that cannot be had.
+    pub(crate) async fn provide(host: &PostgresHost, paths: &MemberPaths) -> Modules {
+        Modules {
+            commit_guard: COMMIT_GUARD.provide(host, paths).await,
+            master_user: MASTER_USER.provide(host, paths).await,
+        }
+    }
+
+    /// What users go without, for each module that cannot be had.
+    pub(crate) fn losses(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            (&self.commit_guard, &COMMIT_GUARD),
+            (&self.master_user, &MASTER_USER),
+        ];
+        all.into_iter()
+            .filter_map(|(file, module)| file.is_none().then_some(module.loss))
+    }
+
+    /// In the order in which servers load them. The first one must be the first of all (`commit_guard.c`).
+    pub(crate) fn in_order(&self) -> impl Iterator<Item = &Path> {
+        let modules = [&self.commit_guard, &self.master_user];
+        modules.into_iter().filter_map(|module| module.as_deref())
+    }
+}
+
+/// The versions whose interfaces the sources were held against.
+pub const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
+/// Asked for in this order when `CC` names none.
+const COMPILERS: [&str; 2] = ["cc", "gcc"];
+const FLAGS: [&str; 5] = ["-shared", "-fPIC", "-O2", "-x", "c"];
+/// The longest that the compiler may take, and the server's program after it.
+const BUILD_WAIT: Duration = Duration::from_secs(10);
+
+/// One build at a time: servers that start together want the same file.
+static BUILDING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+impl Module {
+    async fn provide(&self, host: &PostgresHost, paths: &MemberPaths) -> Option<PathBuf> {
+        let major = host.install.version().major;
+        let digest = fnv1a(self.source.as_bytes());
+        let file = host
+            .modules
+            .join(format!("{}-{major}-{digest:016x}.so", self.name));
+        let _one = BUILDING.lock().await;
+        if file.is_file() {
+            return Some(file);
+        }
+        match self.build(host, paths, &file).await {
+            Ok(()) => {
+                tracing::info!(module = %file.display(), "a server module is installed");
+                Some(file)
+            }
+            Err(why) => {
+                if is_news(&file) {
+                    let (name, loss) = (self.name, self.loss);
+                    tracing::warn!(
+                        "the module {name} could not be built: {why}. Until it is built and the servers are restarted, {loss}"
+                    );
+                }
+                None
+            }
+        }
+    }
+
+    /// Takes the module that this program carries, else compiles one.
+    async fn build(
+        &self,
+        host: &PostgresHost,
+        paths: &MemberPaths,
+        file: &Path,
+    ) -> Result<(), String> {
+        let major = host.install.version().major;
+        if !MAJORS.contains(&major) {
+            return Err(format!(
+                "it supports PostgreSQL {} to {}, but this is {major}",
+                MAJORS.start(),
+                MAJORS.end()
+            ));
+        }
+        make_folder(&host.modules).map_err(|e| format!("{}: {e}", host.modules.display()))?;
+        let mut carried = self
+            .built
+            .iter()
+            .filter(|(of, bytes)| *of == major && !bytes.is_empty());
+        if let Some((_, bytes)) = carried.next() {
+            match install(host, paths, file, Origin::Carried(bytes)).await {
+                Ok(()) => return Ok(()),
+                Err(why) => tracing::info!(why, "the bundled module cannot be used"),
+            }
+        }
+        install(host, paths, file, Origin::Compiler(self.source, major)).await
+    }
+}
+
+/// Where a module comes from.
+enum Origin<'a> {
+    Carried(&'a [u8]),
+    /// The source, and the server's major version.
+    Compiler(&'a str, u32),
+}
+
+/// Makes the file, tries it, and gives it its name.
+async fn install(
+    host: &PostgresHost,
+    paths: &MemberPaths,
+    module: &Path,
+    origin: Origin<'_>,
+) -> Result<(), String> {
+    let trial = module.with_extension(format!("{}.so", std::process::id()));
+    let built = async {
+        match origin {
+            Origin::Carried(bytes) => {
+                fs::write(&trial, bytes).map_err(|e| format!("{}: {e}", trial.display()))?;
+            }
+            Origin::Compiler(source, major) => compile(source, major, &trial).await?,
+        }
+        let readable = fs::Permissions::from_mode(0o644);
+        fs::set_permissions(&trial, readable).map_err(|e| format!("{}: {e}", trial.display()))?;
+        let tools = PostgresTools::new(host.clone(), paths.clone());
+        tokio::time::timeout(BUILD_WAIT, tools.try_library(&trial))
+            .await
+            .map_err(|_| format!("the server did not answer within {BUILD_WAIT:?}"))?
+            .map_err(|error| error.to_string())?;
+        let keep = || {
+            fs::File::open(&trial)?.sync_all()?;
+            fs::rename(&trial, module)?;
+            durable::sync_parent(module)
+        };
+        keep().map_err(|e| format!("{}: {e}", module.display()))
+    };
+    let built = built.await;
+    if built.is_err() {
+        let _ = fs::remove_file(&trial);
+    }
+    built
+}
+
+async fn compile(source: &str, major: u32, to: &Path) -> Result<(), String> {
+    let named = env::var("CC").ok().filter(|name| !name.trim().is_empty());
+    let compilers = match &named {
+        Some(name) => vec![name.as_str()],
+        None => COMPILERS.to_vec(),
+    };
+    for compiler in compilers {
+        match run_compiler(compiler, source, major, to).await {
+            Ok(output) if output.status.success() => return Ok(()),
+            Ok(output) => {
+                let said = String::from_utf8_lossy(&output.stderr).into_owned();
+                return Err(format!("{compiler}: {}: {}", output.status, said.trim()));
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(format!("{compiler}: {error}")),
+        }
+    }
+    Err(format!(
+        "there is no C compiler (looked for {}): install the packages gcc and libc6-dev",
+        named.as_deref().unwrap_or("cc and gcc")
+    ))
+}
+
+async fn run_compiler(compiler: &str, source: &str, major: u32, to: &Path) -> io::Result<Output> {
+    // `CC` may hold flags, as for make.
+    let mut words = compiler.split_whitespace();
+    let mut command = Command::new(words.next().unwrap_or_default());
+    let mut child = command
+        .args(words)
+        .args(FLAGS)
+        .arg(format!("-DPG_MAJOR={major}"))
+        .arg("-o")
+        .arg(to)
+        .arg("-")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()?;
+    let run = async {
+        if let Some(mut input) = child.stdin.take() {
+            // One that stops reading says why on its way out.
+            let _ = input.write_all(source.as_bytes()).await;
+        }
+        child.wait_with_output().await
+    };
+    tokio::time::timeout(BUILD_WAIT, run)
+        .await
+        .unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    #[test]
+    fn the_sources_compile_without_a_warning_for_each_version() {
+        for (module, major) in [&COMMIT_GUARD, &MASTER_USER]
+            .into_iter()
+            .flat_map(|module| MAJORS.map(move |major| (module, major)))
+        {
+            let mut compiler = std::process::Command::new("cc")
+                .args(["-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-x", "c"])
+                .arg(format!("-DPG_MAJOR={major}"))
+                .arg("-")
+                .stdin(Stdio::piped())
+                .spawn()
+                .expect("these tests need a C compiler");
+            let mut input = compiler.stdin.take().unwrap();
+            input.write_all(module.source.as_bytes()).unwrap();
+            drop(input);
+            let name = module.name;
+            assert!(compiler.wait().unwrap().success(), "{name} for {major}");
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! Bringing a copy to a moment by the write-ahead log that was archived after it.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_engines::{Checksums, EngineError, StopMode, TimelineId, WalPosition};
+
+use crate::admin::Commits;
+use crate::archiving::{LOG_FOLDER, read_history};
+use crate::config::PostgresConfig;
+use crate::controldata::{ControlData, raise_to};
+use crate::running::RunningPostgres;
+use crate::seen::Seen;
+use crate::server::PostgresServer;
+use crate::timelines::{Ancestry, history_file};
+use crate::wal::{Backup, Survey, Wal};
+
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// How long the replay of a log may take.
+const REPLAY_MAX: Duration = Duration::from_secs(24 * 3_600);
+const STOP_MAX: Duration = Duration::from_secs(600);
+
+impl RunningPostgres {
+    /// Waits until the server answers, be it that nobody may come in yet: before that a signal would end it.
+    async fn wait_listening(&self) -> Result<(), EngineError> {
+        loop {
+            match self.admin.connect_somewhere(Commits::Local).await {
+                Err(error) if error.as_db_error().is_none() => {}
+                _ => return Ok(()),
+            }
+            if let Some(kind) = self.process().exit() {
+                return Err(self.process().explain_end(&kind));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+impl PostgresServer {
+    /// Brings a copy, into whose log archived parts were laid, to the state of a moment: it has every transaction of then and
+    /// none that came later. Without a moment it gets all of the log. `control` is the copy's. No server runs on it before or afterwards.
+    ///
+    /// # Errors
+    /// As [`PostgresServer::launch`] and [`RunningPostgres::promote`]; [`EngineError::ExitedEarly`] with the server's
+    /// reason when the log does not fit.
+    pub async fn replay(
+        &self,
+        config: PostgresConfig,
+        control: &ControlData,
+        to: Option<UnixMillis>,
+    ) -> Result<(), EngineError> {
+        let survey = self.read_log(control, move |wal, backup| wal.survey(backup, to));
+        self.recover(config, survey.await?, to).await
+    }
+
+    /// As [`PostgresServer::replay`], to the moment of checksums. They are marked as uncertain if the log has no such place.
+    ///
+    /// # Errors
+    /// As [`PostgresServer::replay`].
+    pub async fn replay_to_checksums(
+        &self,
+        config: PostgresConfig,
+        control: &ControlData,
+        sums: &mut Checksums,
+    ) -> Result<(), EngineError> {
+        let unreached = || EngineError::Replay {
+            why: String::from("the log does not have the moment of the checksums"),
+        };
+        let seen = Seen::parse(&sums.seen).ok_or_else(unreached)?;
+        let read = self.read_log(control, move |wal, backup| {
+            Ok((wal.survey(backup, None)?, wal.last_seen(backup, &seen)?))
+        });
+        let (mut survey, last) = read.await?;
+        survey.last = Some(last.at.ok_or_else(unreached)?);
+        sums.doubt(|_| last.has_others);
+        self.recover(config, survey, None).await
+    }
+
+    async fn read_log<T: Send + 'static>(
+        &self,
+        control: &ControlData,
+        read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, EngineError> {
+        let (data, consistent_at) = (self.paths().data(), control.min_recovery_end);
+        let read = tokio::task::spawn_blocking(move || prepare_log(&data, consistent_at, read));
+        let ended = |e| EngineError::io("read the archived log")(io::Error::from(e));
+        read.await.map_err(ended)?
+    }
+
+    async fn recover(
+        &self,
+        mut config: PostgresConfig,
+        survey: Survey,
+        to: Option<UnixMillis>,
+    ) -> Result<(), EngineError> {
+        self.account()
+            .chown_tree(&self.paths().data().join(LOG_FOLDER))?;
+        config.waits_for_upstream = true;
+        raise_to(&mut config.parameters, &survey.limits);
+        let target = match survey.last {
+            Some(last) => Some(("recovery_target_lsn", last.to_string())),
+            // The server then says why the log does not reach the moment.
+            None => to.map(|to| ("recovery_target_time", timestamp(to))),
+        };
+        if let Some(target) = target {
+            let settings = [target, ("recovery_target_action", String::from("promote"))];
+            let settings = settings.map(|(name, value)| (name.to_owned(), value));
+            config.parameters.extend(settings);
+        }
+        let running = self.launch(config, None).await?;
+        running.wait_listening().await?;
+        // A server that is promoted at once goes through all of the log that it finds first.
+        running
+            .promote(REPLAY_MAX)
+            .await
+            .map_err(|e| match running.process().exit() {
+                Some(kind) => running.process().explain_end(&kind),
+                None => e,
+            })?;
+        running.stop(StopMode::Fast, STOP_MAX).await?;
+        Ok(())
+    }
+}
+
+/// Completes the log's files for a server, and reads them. Blocks.
+fn prepare_log<T>(
+    data: &Path,
+    consistent_at: WalPosition,
+    read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T>,
+) -> Result<T, EngineError> {
+    let folder = data.join(LOG_FOLDER);
+    let failed = || EngineError::io(format!("look through {}", folder.display()));
+    let newest = write_ancestors(&folder).map_err(failed())?;
+    let segment_bytes = fill_segments(&folder).map_err(failed())?;
+    let label = fs::read_to_string(data.join("backup_label")).map_err(failed())?;
+    let ancestry = Ancestry::parse(&read_history(&folder, newest)?, newest);
+    let (Some(start), Some(ancestry), 1..) = (backup_start(&label), ancestry, segment_bytes) else {
+        let why = String::from("the snapshot does not say where its log begins");
+        return Err(EngineError::Replay { why });
+    };
+    let backup = Backup {
+        start,
+        consistent_at,
+    };
+    read(&mut Wal::new(&folder, ancestry, segment_bytes), backup).map_err(failed())
+}
+
+/// Reads `START WAL LOCATION: 0/2000028 (file …)`.
+fn backup_start(label: &str) -> Option<WalPosition> {
+    let (_, rest) = label.split_once("START WAL LOCATION: ")?;
+    rest.split_whitespace().next()?.parse().ok()
+}
+
+/// A moment as the server's configuration takes it.
+fn timestamp(moment: UnixMillis) -> String {
+    let text = moment.to_iso8601().replace('T', " ");
+    format!("{}+00", text.trim_end_matches('Z'))
+}
+
+/// Writes the history files that are missing between the first timeline and the newest: a server looks for them one after
+/// the other. The newest one has what they say, and is the answer.
+fn write_ancestors(folder: &Path) -> io::Result<TimelineId> {
+    let names = fs::read_dir(folder)?
+        .flatten()
+        .filter_map(|entry| entry.file_name().into_string().ok());
+    let timeline = |name: String| u32::from_str_radix(name.strip_suffix(".history")?, 16).ok();
+    let Some(newest) = names.filter_map(timeline).max() else {
+        return Ok(TimelineId(1));
+    };
+    let history = fs::read_to_string(folder.join(history_file(TimelineId(newest))))?;
+    let mut before = String::new();
+    for line in history.lines() {
+        let id = line
+            .split_whitespace()
+            .next()
+            .and_then(|id| id.parse().ok());
+        let Some(id) = id.map(TimelineId) else {
+            continue;
+        };
+        let path = folder.join(history_file(id));
+        if id.0 > 1 && !path.exists() {
+            fs::write(path, &before)?;
+        }
+        before.push_str(line);
+        before.push('\n');
+    }
+    Ok(TimelineId(newest))
+}
+
+/// Gives the last segment, of which less was archived, the length of the others: servers read whole pages. Answers that length.
+fn fill_segments(folder: &Path) -> io::Result<u64> {
+    let is_segment = |name: &str| name.len() == 24 && name.bytes().all(|b| b.is_ascii_hexdigit());
+    let mut segments = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name().to_str().is_some_and(is_segment) {
+            segments.push((entry.path(), entry.metadata()?.len()));
+        }
+    }
+    // The copy itself brings a whole one.
+    let whole = segments.iter().map(|(_, bytes)| *bytes).max().unwrap_or(0);
+    for (path, _) in segments.iter().filter(|(_, bytes)| *bytes < whole) {
+        fs::OpenOptions::new()
+            .write(true)
+            .open(path)?
+            .set_len(whole)?;
+    }
+    Ok(whole)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_moment_is_written_as_the_configuration_has_it() {
+        let moment = UnixMillis::from_iso8601("2026-11-24T10:00:07.25Z").unwrap();
+        assert_eq!(timestamp(moment), "2026-11-24 10:00:07.250+00");
+    }
+
+    #[test]
+    fn missing_histories_are_written_from_the_newest() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |id| folder.path().join(history_file(TimelineId(id)));
+        write_ancestors(folder.path()).unwrap();
+        let (first, second) = ("1\t0/3000000\tx\n", "2\t0/5000000\tx\n");
+        fs::write(at(4), format!("{first}{second}3\t0/7000000\tx\n")).unwrap();
+        write_ancestors(folder.path()).unwrap();
+        assert!(!at(1).exists());
+        assert_eq!(fs::read_to_string(at(2)).unwrap(), first);
+        assert_eq!(
+            fs::read_to_string(at(3)).unwrap(),
+            format!("{first}{second}")
+        );
+    }
+
+    #[test]
+    fn the_last_segment_gets_the_length_of_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        let (whole, part) = (
+            at("000000010000000000000001"),
+            at("000000010000000000000002"),
+        );
+        for (path, bytes) in [(&whole, 64), (&part, 3), (&at("00000002.history"), 1)] {
+            fs::write(path, vec![7; bytes]).unwrap();
+        }
+        fill_segments(folder.path()).unwrap();
+        let lengths = [whole, part.clone(), at("00000002.history")]
+            .map(|path| fs::metadata(path).unwrap().len());
+        assert_eq!(lengths, [64, 64, 1]);
+        assert_eq!(fs::read(part).unwrap()[..4], [7, 7, 7, 0]);
+    }
+}

@@ -1,0 +1,41 @@
+//! Which transactions a snapshot sees.
+
+/// A snapshot, with the lower 32 bits of each transaction's number, as the log has them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Seen {
+    /// The first transaction that had not ended.
+    limit: u32,
+    /// Those below it that were still running.
+    running: Vec<u32>,
+}
+
+impl Seen {
+    /// Reads `XMIN:XMAX:RUNNING,RUNNING`, as `pg_current_snapshot` writes it.
+    pub(crate) fn parse(text: &str) -> Option<Seen> {
+        let low = |number: &str| u32::try_from(number.parse::<u64>().ok()? & 0xFFFF_FFFF).ok();
+        let (limit, running) = text.split_once(':')?.1.split_once(':')?;
+        let running = running.split(',').filter(|number| !number.is_empty());
+        Some(Seen {
+            limit: low(limit)?,
+            running: running.map(low).collect::<Option<_>>()?,
+        })
+    }
+
+    /// The numbers wrap around: half of all others lie before each.
+    pub(crate) fn has(&self, transaction: u32) -> bool {
+        transaction.wrapping_sub(self.limit) >= 1 << 31 && !self.running.contains(&transaction)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_sees_what_had_ended_also_across_a_wraparound() {
+        let seen = Seen::parse("4294967290:4294967306:4294967290,4294967301").unwrap();
+        let has = [4_294_967_289, 4_294_967_290, 4, 5, 9, 10, 11].map(|number| seen.has(number));
+        assert_eq!(has, [true, false, true, false, true, false, false]);
+        assert_eq!(Seen::parse("7:x:"), None);
+    }
+}

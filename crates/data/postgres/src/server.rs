@@ -1,0 +1,152 @@
+//! Starts a server on a member's folder.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_engines::guard::{GuardProgram, Signal};
+use quorate_engines::{
+    DataState, Deadline, EngineAccount, EngineError, EngineProcess, Launch, Limits, MemberPaths,
+    View,
+};
+
+use crate::config::PostgresConfig;
+use crate::discover::PostgresInstall;
+use crate::modules::Modules;
+use crate::running::{Launched, RunningPostgres};
+use crate::{locales, logical_slots};
+
+/// What every member of a node is run with.
+#[derive(Debug, Clone)]
+pub struct PostgresHost {
+    /// The programs.
+    pub install: PostgresInstall,
+    /// Whom the programs run as.
+    pub account: EngineAccount,
+    /// What stands between the node and the programs.
+    pub guard: GuardProgram,
+    /// Where the node keeps the modules that it builds for servers. The account must be able to
+    /// reach it, and not to write to it.
+    pub modules: PathBuf,
+}
+
+impl PostgresHost {
+    /// What the programs see: of the host the member's folder, its socket's, the modules, and the folders in `also`.
+    pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> View {
+        let [folder, socket] = paths.folder().shown();
+        self.install
+            .view(&[&[folder, socket, &self.modules], also].concat())
+    }
+}
+
+/// One member's server, running or not.
+#[derive(Debug, Clone)]
+pub struct PostgresServer {
+    host: PostgresHost,
+    paths: MemberPaths,
+    limits: Limits,
+}
+
+impl PostgresServer {
+    /// A server on `paths`. Touches nothing.
+    #[must_use]
+    pub fn new(host: PostgresHost, paths: MemberPaths, limits: Limits) -> PostgresServer {
+        PostgresServer {
+            host,
+            paths,
+            limits,
+        }
+    }
+
+    /// The member's folder.
+    pub(crate) fn paths(&self) -> &MemberPaths {
+        &self.paths
+    }
+
+    /// Whom the server runs as.
+    pub(crate) fn account(&self) -> &EngineAccount {
+        &self.host.account
+    }
+
+    /// Starts the server and waits until it accepts connections, at most `within`; kills it
+    /// otherwise.
+    ///
+    /// # Errors
+    /// Those of [`PostgresServer::launch`] and [`RunningPostgres::wait_ready`].
+    pub async fn start(
+        &self,
+        config: PostgresConfig,
+        lease: Option<Deadline>,
+        within: Duration,
+    ) -> Result<RunningPostgres, EngineError> {
+        let running = self.launch(config, lease).await?;
+        running.wait_ready(within).await?;
+        Ok(running)
+    }
+
+    /// Starts the server and returns while it may still recover, so that the caller can move the
+    /// lease meanwhile. The configuration is written; processes and files of an earlier run are
+    /// cleared away.
+    ///
+    /// # Errors
+    /// [`EngineError::DataUnusable`], [`EngineError::AlreadyServed`], [`EngineError::Parameter`],
+    /// [`EngineError::ExitedEarly`] when the program could not be started at all,
+    /// [`EngineError::Io`].
+    pub async fn launch(
+        &self,
+        config: PostgresConfig,
+        lease: Option<Deadline>,
+    ) -> Result<RunningPostgres, EngineError> {
+        let (paths, account) = (&self.paths, &self.host.account);
+        let unusable = |why: &str| EngineError::DataUnusable {
+            data: paths.data(),
+            why: why.to_owned(),
+        };
+        match paths.data_state() {
+            DataState::Whole => {}
+            DataState::Missing => return Err(unusable("there is no database in it")),
+            DataState::HalfRewound => return Err(unusable("a rewind was interrupted")),
+        }
+        paths.clear(account).await?;
+        if !config.is_logical() {
+            logical_slots::remove_log_hold(paths)?;
+        }
+        // On a follower too: it may be promoted, and libraries are loaded at the start only.
+        let modules = Modules::provide(&self.host, paths).await;
+        config.write(
+            paths,
+            account,
+            &modules,
+            Some(config.upstream.is_some() || config.waits_for_upstream),
+        )?;
+        let data = paths.data();
+        let mut command = locales::before_command_on(&self.host, &data)
+            .map_err(EngineError::io("unpack the locales"))?;
+        command.extend(postgres_command(&self.host.install, &data));
+        let process = EngineProcess::launch(Launch {
+            guard: &self.host.guard,
+            account,
+            folder: paths.folder(),
+            command,
+            data,
+            log: paths.log(),
+            limits: &self.limits,
+            lease,
+            listen: config.listen,
+            stop: Signal::Interrupt,
+            view: self.host.view(paths, &config.tls.folders()),
+        });
+        Ok(RunningPostgres::adopt(Launched {
+            process: process.await?,
+            paths: paths.clone(),
+            account: account.clone(),
+            config,
+            modules,
+        }))
+    }
+}
+
+fn postgres_command(install: &PostgresInstall, data: &Path) -> Vec<OsString> {
+    let program: PathBuf = install.program("postgres");
+    vec![program.into(), "-D".into(), data.as_os_str().to_owned()]
+}

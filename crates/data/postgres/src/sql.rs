@@ -1,0 +1,197 @@
+//! PostgreSQL behind the traits that services call.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use quorate_engines::{
+    Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
+    SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+};
+
+use crate::{
+    CancelOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze, end_async_streams,
+    keep_password_users, keep_up, set_master_password, temporary,
+};
+
+#[async_trait]
+impl SqlServer for RunningPostgres {
+    fn process(&self) -> &EngineProcess {
+        self.process()
+    }
+
+    async fn address(&self) -> SocketAddr {
+        self.config().await.listen
+    }
+
+    async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
+        self.wait_ready(within).await
+    }
+
+    async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError> {
+        self.stop(mode, within).await
+    }
+
+    async fn reload_certificates(&self) -> Result<(), EngineError> {
+        let process = self.process();
+        process
+            .signal(quorate_engines::guard::Signal::Hangup)
+            .then_some(())
+            .ok_or_else(|| process.not_running())
+    }
+
+    async fn settings_taken(&self) -> Result<SettingsTaken, EngineError> {
+        self.settings_taken().await
+    }
+
+    async fn keep_up(&self, _master_user: &str) -> Result<(), EngineError> {
+        keep_up(self, "").await
+    }
+
+    async fn set_master_password(&self, user: &str, verifier: &str) -> Result<(), EngineError> {
+        set_master_password(self, user, verifier).await
+    }
+
+    async fn keep_password_users(&self) -> Result<(), EngineError> {
+        keep_password_users(self).await
+    }
+
+    fn guards_commits(&self) -> bool {
+        self.guards_commits()
+    }
+
+    async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError> {
+        Ok(self.deliver_cancel(packet).await? == CancelOutcome::Delivered)
+    }
+
+    async fn activity(&self) -> Result<Activity, EngineError> {
+        super::activity::read(&*self.admin().await?).await
+    }
+
+    async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {
+        temporary::measure(&*self.admin().await?).await
+    }
+
+    async fn end_spilling_sessions(&self, bytes_max: u64) -> Result<usize, EngineError> {
+        temporary::end_largest(&*self.admin().await?, bytes_max).await
+    }
+
+    async fn log_bytes_held_by_users(&self) -> Result<u64, EngineError> {
+        super::probe::bytes_held_by_users_slots(&*self.admin().await?).await
+    }
+
+    async fn is_streaming(&self) -> Result<bool, EngineError> {
+        let lag = self.follower_lag().await?;
+        Ok(lag.is_some_and(|lag| lag.streaming))
+    }
+
+    async fn wait_for_standby(
+        &self,
+        name: &str,
+        _is_promised: bool,
+        within: Duration,
+    ) -> Result<(), EngineError> {
+        self.establish_sync_standby(name, within).await.map(drop)
+    }
+
+    async fn go_on_alone(&self, within: Duration) -> Result<(), EngineError> {
+        self.release_sync_standby(within).await
+    }
+
+    async fn send_rest(&self, within: Duration) -> Result<(), EngineError> {
+        // The stop writes log until it is cut short, and lets no replica in again.
+        let cut_off = async { end_async_streams(&*self.admin().await?).await };
+        if let Ok(Err(error)) = tokio::time::timeout(within, cut_off).await {
+            tracing::debug!(%error, "a replaced primary goes on sending to its replicas");
+        }
+        match self.stop(StopMode::Fast, within).await {
+            Err(EngineError::Timeout { .. }) => Ok(()),
+            stopped => stopped.map(drop),
+        }
+    }
+
+    async fn warning_for_log_readers(&self) -> Result<Option<&'static str>, EngineError> {
+        // Its slots go on, or were named at the promotion.
+        Ok(None)
+    }
+
+    async fn gather_statistics(&self) -> Result<(), EngineError> {
+        analyze(self).await
+    }
+
+    async fn checksums(
+        &self,
+        from: Option<Rotation>,
+        deadline: Instant,
+    ) -> Result<Checksums, EngineError> {
+        self.checksums(from, deadline).await
+    }
+
+    async fn ended(&self, _copy: &str) -> Result<String, EngineError> {
+        self.ended_transactions().await
+    }
+
+    async fn mark(&self, _copy: &str) -> Result<(LogPlace, String), EngineError> {
+        let (place, ended) = self.mark_log().await?;
+        Ok((LogPlace::Postgres(place), ended))
+    }
+
+    async fn log_between(
+        &self,
+        after: &LogPlace,
+        end: &LogPlace,
+        bytes_max: u64,
+    ) -> Result<Logged<LogPlace>, EngineError> {
+        let (LogPlace::Postgres(after), LogPlace::Postgres(end)) = (after, end) else {
+            return Err(LogPlace::of_another_engine());
+        };
+        Ok(self
+            .logged(*after, *end, bytes_max)
+            .await?
+            .ending(LogPlace::Postgres))
+    }
+
+    async fn release_archived(&self, archived: &LogPlace) -> Result<(), EngineError> {
+        match archived {
+            LogPlace::Postgres(place) => self.release_log(place.position).await,
+            LogPlace::Mariadb(_) => Ok(()),
+        }
+    }
+
+    fn unarchived_bytes(&self, archived: &LogPlace, end: &LogPlace) -> Result<u64, EngineError> {
+        Ok(match (archived, end) {
+            (LogPlace::Postgres(archived), LogPlace::Postgres(end)) => {
+                end.position.bytes_since(archived.position)
+            }
+            _ => 0,
+        })
+    }
+}
+
+/// `pg_upgrade`, with the server whose data it is for.
+pub struct PostgresUpgradeTool {
+    /// `pg_upgrade`.
+    pub tool: PostgresUpgrade,
+    /// The configuration of the later version's server while nobody reaches it.
+    pub later: PostgresConfig,
+    /// The server that runs on the data.
+    pub server: Arc<RunningPostgres>,
+}
+
+#[async_trait]
+impl UpgradeTool for PostgresUpgradeTool {
+    async fn check(&self) -> Result<(), EngineError> {
+        self.tool.prepare(self.later.clone()).await?;
+        self.tool.check(&self.server).await
+    }
+
+    async fn before_stop(&self) -> Result<(), EngineError> {
+        // The last checkpoint is short then, and clients wait for that.
+        self.server.checkpoint().await
+    }
+
+    async fn bring_over(&self) -> Result<(), EngineError> {
+        self.tool.bring_over(self.server.config().await).await
+    }
+}

@@ -1,0 +1,185 @@
+//! Which files a stretch of the write-ahead log lies in, over promotions. Pure.
+
+use quorate_engines::{TimelineId, WalPlace, WalPosition};
+
+/// The timelines of one history, oldest first, each with the position where it begins.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Ancestry(Vec<(TimelineId, WalPosition)>);
+
+/// A part of a segment's file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SegmentPart {
+    pub(crate) file: String,
+    pub(crate) at: u64,
+    pub(crate) bytes: u64,
+}
+
+/// The name of the file that tells where a timeline came from.
+pub(crate) fn history_file(timeline: TimelineId) -> String {
+    format!("{:08X}.history", timeline.0)
+}
+
+impl Ancestry {
+    /// Reads the history file of `newest`: a line for each timeline before it, with the position where that was left. The
+    /// first timeline has none.
+    pub(crate) fn parse(history: &str, newest: TimelineId) -> Option<Ancestry> {
+        let lines = history.lines().map(str::trim);
+        let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let mut known = Vec::new();
+        let mut begins = WalPosition(0);
+        for line in lines {
+            let mut words = line.split_whitespace();
+            let timeline = TimelineId(words.next()?.parse().ok()?);
+            known.push((timeline, begins));
+            begins = words.next()?.parse().ok()?;
+        }
+        known.push((newest, begins));
+        Some(Ancestry(known))
+    }
+
+    /// The history without its newest timeline, and the place where that one left it.
+    pub(crate) fn parent(mut self) -> Option<(Ancestry, WalPlace)> {
+        let (_, position) = self.0.pop()?;
+        let (timeline, _) = *self.0.last()?;
+        Some((self, WalPlace { timeline, position }))
+    }
+
+    /// The timeline in whose file a segment lies: a segment within which one was left was copied into the next one's.
+    fn of_segment(&self, segment: u64, segment_bytes: u64) -> TimelineId {
+        let holds = |(_, begins): &&(TimelineId, WalPosition)| begins.0 / segment_bytes <= segment;
+        self.0
+            .iter()
+            .rev()
+            .find(holds)
+            .map_or(TimelineId(1), |(timeline, _)| *timeline)
+    }
+
+    /// The name of the file in which a segment lies.
+    pub(crate) fn segment_file(&self, segment: u64, segment_bytes: u64) -> String {
+        let timeline = self.of_segment(segment, segment_bytes).0;
+        let per_id = (1 << 32) / segment_bytes;
+        format!(
+            "{timeline:08X}{:08X}{:08X}",
+            segment / per_id,
+            segment % per_id
+        )
+    }
+
+    /// The files' parts from `after` to `end`, and up to where they reach: at most so many bytes. What the files of another
+    /// timeline have begins with their segment. None when the history has never been at `after`.
+    pub(crate) fn parts(
+        &self,
+        segment_bytes: u64,
+        after: WalPlace,
+        end: WalPosition,
+        bytes_max: u64,
+    ) -> Option<(Vec<SegmentPart>, WalPlace)> {
+        let index = self
+            .0
+            .iter()
+            .position(|(timeline, _)| *timeline == after.timeline)?;
+        let left = self
+            .0
+            .get(index + 1)
+            .map_or(u64::MAX, |(_, begins)| begins.0);
+        let mut at = after.position.0.min(left);
+        if self.of_segment(at / segment_bytes, segment_bytes) != after.timeline {
+            at -= at % segment_bytes;
+        }
+        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let mut timeline = after.timeline;
+        while at < end.0 && bytes < bytes_max {
+            let segment = at / segment_bytes;
+            timeline = self.of_segment(segment, segment_bytes);
+            let until = end.0.min((segment + 1) * segment_bytes);
+            parts.push(SegmentPart {
+                file: self.segment_file(segment, segment_bytes),
+                at: at % segment_bytes,
+                bytes: until - at,
+            });
+            bytes += until - at;
+            at = until;
+        }
+        let position = WalPosition(at);
+        Some((parts, WalPlace { timeline, position }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SEGMENT: u64 = 16 << 20;
+
+    fn place(timeline: u32, position: u64) -> WalPlace {
+        WalPlace {
+            timeline: TimelineId(timeline),
+            position: WalPosition(position),
+        }
+    }
+
+    fn part(file: &str, at: u64, bytes: u64) -> SegmentPart {
+        SegmentPart {
+            file: file.to_owned(),
+            at,
+            bytes,
+        }
+    }
+
+    #[test]
+    fn a_stretch_lies_in_the_parts_of_its_segments() {
+        let only = Ancestry::parse("", TimelineId(1)).unwrap();
+        let end = WalPosition(3 * SEGMENT + 5);
+        let (parts, at) = only
+            .parts(SEGMENT, place(1, 2 * SEGMENT - 7), end, u64::MAX)
+            .unwrap();
+        let wanted = [
+            part("000000010000000000000001", SEGMENT - 7, 7),
+            part("000000010000000000000002", 0, SEGMENT),
+            part("000000010000000000000003", 0, 5),
+        ];
+        assert_eq!((parts.as_slice(), at), (wanted.as_slice(), place(1, end.0)));
+        let (parts, at) = only
+            .parts(SEGMENT, place(1, SEGMENT), end, SEGMENT)
+            .unwrap();
+        assert_eq!((parts.len(), at), (1, place(1, 2 * SEGMENT)));
+        assert_eq!(
+            only.parts(SEGMENT, at, at.position, 1).unwrap(),
+            (Vec::new(), at)
+        );
+    }
+
+    #[test]
+    fn a_promotion_goes_on_in_files_of_its_own() {
+        let left = 2 * SEGMENT + 100;
+        let history = format!("1\t{}\tno recovery target specified\n", WalPosition(left));
+        let now = Ancestry::parse(&history, TimelineId(2)).unwrap();
+        let end = WalPosition(left + 50);
+        let whole = part("000000020000000000000002", 0, 150);
+        // Archived to there; further than the standby came; not so far.
+        for after in [left, left + 30, 2 * SEGMENT] {
+            let found = now.parts(SEGMENT, place(1, after), end, u64::MAX).unwrap();
+            assert_eq!(found, (vec![whole.clone()], place(2, end.0)), "{after}");
+        }
+        let (parts, _) = now
+            .parts(SEGMENT, place(1, 2 * SEGMENT - 1), end, u64::MAX)
+            .unwrap();
+        assert_eq!(
+            parts,
+            [part("000000010000000000000001", SEGMENT - 1, 1), whole]
+        );
+        let (parts, _) = now.parts(SEGMENT, place(2, left), end, u64::MAX).unwrap();
+        assert_eq!(parts, [part("000000020000000000000002", 100, 50)]);
+        assert_eq!(now.parts(SEGMENT, place(3, 0), end, u64::MAX), None);
+    }
+
+    #[test]
+    fn the_file_of_a_position_above_four_gibibytes_is_found() {
+        let only = Ancestry::parse("", TimelineId(1)).unwrap();
+        let at = (5_u64 << 32) + 3 * SEGMENT;
+        let (parts, _) = only
+            .parts(SEGMENT, place(1, at), WalPosition(at + 1), 1)
+            .unwrap();
+        assert_eq!(parts, [part("000000010000000500000003", 0, 1)]);
+    }
+}

@@ -1,0 +1,125 @@
+//! Who comes in with a token, and who keeps a password: members of `rds_iam`, and those that only administer one.
+//!
+//! From PostgreSQL 16 on whoever makes a role becomes its member, without its rights. A rule for the members of `rds_iam` then
+//! also holds for the master user, as soon as that has given the role to a user that it made. Such users have rules of their own
+//! above that one. They are looked for again and again, as any statement about roles may change who they are.
+
+use std::collections::BTreeSet;
+
+use quorate_engines::EngineError;
+use quorate_engines::logins::{BEFORE_MEMBER, BEFORE_USER, TokenLogins};
+use tokio_postgres::Client;
+
+use crate::TOKEN_ROLE;
+use crate::error::sql_error;
+use crate::running::RunningPostgres;
+
+/// The lines of `pg_hba.conf`. Members come in by nothing but a token, and over TLS alone, as the server has them send it as it
+/// is. `method` is how passwords are asked for.
+pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -> Vec<String> {
+    let refused = format!("host    all         +{TOKEN_ROLE}  all reject");
+    match logins {
+        TokenLogins::Off => Vec::new(),
+        TokenLogins::Refused => vec![refused],
+        TokenLogins::Asked {
+            desk,
+            password_users,
+        } => {
+            let over = if force_ssl { "hostssl" } else { "host   " };
+            let own = |user: &String| {
+                format!(
+                    "{over} all         \"{}\"  all {method}",
+                    user.replace('"', "\"\"")
+                )
+            };
+            let mut rules: Vec<String> = password_users
+                .iter()
+                .filter(|user| can_be_named(user))
+                .map(own)
+                .collect();
+            let (port, member) = (desk.port, &desk.member);
+            rules.push(format!(
+                "hostssl all         +{TOKEN_ROLE}  all ldap ldapserver=127.0.0.1 ldapport={port} \
+                 ldapprefix=\"{BEFORE_USER}\" ldapsuffix=\"{BEFORE_MEMBER}{member}\""
+            ));
+            rules.push(refused);
+            rules
+        }
+    }
+}
+
+/// Whether a rule can be for this user alone: a slash begins an expression, even within quotes, and a line ends where it ends.
+fn can_be_named(user: &str) -> bool {
+    !user.starts_with('/') && !user.contains(['\n', '\r'])
+}
+
+/// Has the server let those users keep their passwords that are members of `rds_iam` without its rights. A user that has a rule keeps
+/// it until it gets those rights: the master user's is there before it grants the role, so that none of its logins is refused.
+///
+/// # Errors
+/// [`EngineError::Sql`]; those of [`RunningPostgres::reload`].
+pub async fn keep_password_users(server: &RunningPostgres) -> Result<(), EngineError> {
+    let mut config = server.config().await;
+    let TokenLogins::Asked { password_users, .. } = &mut config.token_logins else {
+        return Ok(());
+    };
+    let found = administrators(&*server.admin().await?, password_users).await?;
+    if *password_users == found {
+        return Ok(());
+    }
+    *password_users = found;
+    server.reload(config).await
+}
+
+async fn administrators(
+    admin: &Client,
+    known: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, EngineError> {
+    // Before version 16 there are none, and `SET` is no privilege.
+    const QUERY: &str = "SELECT r.rolname::text FROM pg_roles r, pg_roles g
+         WHERE g.rolname = $1 AND r.rolcanlogin AND NOT r.rolsuper
+           AND CASE WHEN current_setting('server_version_num')::int < 160000 THEN false
+                    ELSE (pg_has_role(r.oid, g.oid, 'MEMBER') OR r.rolname::text = ANY ($2))
+                         AND NOT pg_has_role(r.oid, g.oid, 'USAGE') AND NOT pg_has_role(r.oid, g.oid, 'SET') END";
+    let known: Vec<&str> = known.iter().map(String::as_str).collect();
+    let rows = admin.query(QUERY, &[&TOKEN_ROLE, &known]).await;
+    let rows = rows.map_err(sql_error("ask who administers users with tokens"))?;
+    Ok(rows.iter().map(|row| row.get(0)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_engines::logins::DeskAddress;
+
+    use super::*;
+
+    const REFUSED: &str = "host    all         +rds_iam  all reject";
+
+    #[test]
+    fn members_of_rds_iam_come_in_with_a_token_or_not_at_all() {
+        assert!(token_rules(&TokenLogins::Off, false, "md5").is_empty());
+        assert_eq!(token_rules(&TokenLogins::Refused, false, "md5"), [REFUSED]);
+        let rules = |force_ssl| {
+            let logins = TokenLogins::Asked {
+                desk: DeskAddress {
+                    port: 4_321,
+                    member: String::from("db-A"),
+                },
+                password_users: ["app", "it\"s", "/all", "two\nlines"]
+                    .map(String::from)
+                    .into(),
+            };
+            token_rules(&logins, force_ssl, "scram-sha-256")
+        };
+        let directory =
+            "ldapserver=127.0.0.1 ldapport=4321 ldapprefix=\"uid=\" ldapsuffix=\",ou=db-A\"";
+        let expected = [
+            "hostssl all         \"app\"  all scram-sha-256",
+            "hostssl all         \"it\"\"s\"  all scram-sha-256",
+            &format!("hostssl all         +rds_iam  all ldap {directory}"),
+            REFUSED,
+        ];
+        assert_eq!(rules(true), expected);
+        assert!(rules(false)[0].starts_with("host    all"));
+    }
+}

@@ -1,0 +1,46 @@
+//! What a server keeps outside its log, so that a standby lacks it or may be behind with it.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use quorate_engines::EngineError;
+
+use crate::probe::ask;
+use crate::running::RunningPostgres;
+
+const DOING: &str = "look for what the standby lacks";
+
+/// What could be lost if the standby took over, in words; none if nothing could.
+///
+/// # Errors
+/// [`EngineError::Sql`], [`EngineError::Io`].
+pub async fn unreplicated(server: &RunningPostgres) -> Result<Option<&'static str>, EngineError> {
+    const SLOTS: &str =
+        "SELECT 1 FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary";
+    if !ask(&*server.admin().await?, DOING, SLOTS, &[])
+        .await?
+        .is_empty()
+    {
+        return Ok(Some("logical replication slots"));
+    }
+    let has_unlogged = has_unlogged(&server.paths().data()).map_err(EngineError::io(DOING))?;
+    Ok(has_unlogged.then_some("unlogged tables"))
+}
+
+/// Each unlogged relation has a file from which a crash resets it. So no database need be connected to.
+fn has_unlogged(data: &Path) -> io::Result<bool> {
+    for database in fs::read_dir(data.join("base"))? {
+        let files = match fs::read_dir(database?.path()) {
+            // It is being dropped.
+            Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
+            files => files?,
+        };
+        for file in files {
+            if file?.file_name().as_encoded_bytes().ends_with(b"_init") {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,188 @@
+//! The earlier version's programs, for `pg_upgrade` of the later one, which runs them.
+//!
+//! The two may lie in different roots, each with a C library of its own. The earlier root is then seen in a folder, and short
+//! scripts start its programs with its own loader and libraries:
+//!
+//! ```text
+//!   PLACE/earlier/                  the earlier version's root, while pg_upgrade runs
+//!   PLACE/programs/postgres, …      what pg_upgrade takes for the earlier version's programs
+//!   PLACE/programs/own/pg_ctl       looks for the server in the folder that it lies in itself
+//!   PLACE/programs/own/postgres
+//! ```
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use quorate_engines::{EngineAccount, EngineError, View, durable};
+
+use crate::discover::PostgresInstall;
+
+/// What `pg_upgrade` runs of the earlier version, apart from `pg_ctl`.
+const PROGRAMS: [&str; 3] = ["postgres", "pg_controldata", "pg_resetwal"];
+/// Folders that systems keep libraries in, and below which others may be, as in `/usr/lib/x86_64-linux-gnu`.
+const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib", "/lib64"];
+
+/// Where `pg_upgrade` finds the earlier version's programs, and what it has to see for that.
+pub(super) struct OldPrograms {
+    pub(super) bin: PathBuf,
+    pub(super) view: View,
+}
+
+impl OldPrograms {
+    /// Has the programs of `old` run beside those of `new`, by scripts below `place` where that needs any. `shown` are the
+    /// host's folders that both see.
+    pub(super) fn provide(
+        old: &PostgresInstall,
+        new: &PostgresInstall,
+        place: &Path,
+        account: &EngineAccount,
+        shown: &[&Path],
+    ) -> Result<OldPrograms, EngineError> {
+        let earlier = place.join("earlier");
+        let view = new.view(shown).with(old.view(&[]), &earlier);
+        if old.place() == new.place() {
+            return Ok(OldPrograms {
+                bin: old.bin().to_path_buf(),
+                view,
+            });
+        }
+        let bin = place.join("programs");
+        let own = bin.join("own");
+        for folder in [&earlier, &bin, &own] {
+            account.make_private_dir(folder)?;
+        }
+        let failed = || EngineError::io(format!("put programs into {}", bin.display()));
+        let loader = Loader::of(old, &earlier).map_err(failed())?;
+        for name in PROGRAMS {
+            let script = loader.script(&within(&earlier, &old.program(name)));
+            write_program(&bin.join(name), script.as_bytes(), account).map_err(failed())?;
+        }
+        // It takes the server that lies beside it, and asks that for its version.
+        let control = old.program("pg_ctl");
+        let control = old.place().read(&control).map_err(failed())?;
+        write_program(&own.join("pg_ctl"), &control, account).map_err(failed())?;
+        let server = loader.script(&within(&earlier, &old.program("postgres")));
+        write_program(&own.join("postgres"), server.as_bytes(), account).map_err(failed())?;
+        let control = loader.script(&own.join("pg_ctl"));
+        write_program(&bin.join("pg_ctl"), control.as_bytes(), account).map_err(failed())?;
+        Ok(OldPrograms { bin, view })
+    }
+}
+
+/// How programs of the earlier root are started outside it.
+struct Loader {
+    program: PathBuf,
+    libraries: String,
+}
+
+impl Loader {
+    fn of(old: &PostgresInstall, earlier: &Path) -> io::Result<Loader> {
+        let place = old.place();
+        let server = place.read(&old.program("postgres"))?;
+        let named = interpreter(&server)
+            .ok_or_else(|| io::Error::other("the server's program does not name its loader"))?;
+        // Links inside may begin at the root's own top.
+        let program = within(earlier, &place.resolve(&named)?);
+        let prefix = old.bin().parent().unwrap_or(Path::new("/"));
+        let mut folders = vec![prefix.join("lib")];
+        for folder in LIBRARIES.map(PathBuf::from) {
+            let below = place.names(&folder).into_iter();
+            let of_processor = below.filter(|name| name.to_string_lossy().contains("-linux-"));
+            folders.extend(of_processor.map(|name| folder.join(name)));
+            folders.push(folder);
+        }
+        let mut libraries: Vec<String> = Vec::new();
+        for folder in folders {
+            let Ok(folder) = place.resolve(&folder) else {
+                continue;
+            };
+            let folder = within(earlier, &folder).to_string_lossy().into_owned();
+            if !libraries.contains(&folder) {
+                libraries.push(folder);
+            }
+        }
+        Ok(Loader {
+            program,
+            libraries: libraries.join(":"),
+        })
+    }
+
+    fn script(&self, program: &Path) -> String {
+        format!(
+            "#!/bin/sh\nexec {} --library-path {} {} \"$@\"\n",
+            quoted(&self.program.to_string_lossy()),
+            quoted(&self.libraries),
+            quoted(&program.to_string_lossy())
+        )
+    }
+}
+
+/// Where a path of the earlier root is seen.
+fn within(earlier: &Path, inside: &Path) -> PathBuf {
+    earlier.join(inside.strip_prefix("/").unwrap_or(inside))
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "'\\''"))
+}
+
+fn write_program(path: &Path, bytes: &[u8], account: &EngineAccount) -> io::Result<()> {
+    durable::write_whole(path, bytes, 0o500, account)
+}
+
+/// The loader that a program names: the text of its segment `PT_INTERP`. Programs of 64 bits, lowest byte first, as all are
+/// that run here.
+fn interpreter(program: &[u8]) -> Option<PathBuf> {
+    const PT_INTERP: u64 = 3;
+    let number = |at: usize, bytes: usize| {
+        let bytes = program.get(at..at.checked_add(bytes)?)?.iter().rev();
+        Some(bytes.fold(0_u64, |number, byte| number << 8 | u64::from(*byte)))
+    };
+    let place = |at: usize| usize::try_from(number(at, 8)?).ok();
+    if !program.starts_with(b"\x7fELF\x02\x01") {
+        return None;
+    }
+    let (table, size, count) = (place(32)?, number(54, 2)?, number(56, 2)?);
+    let size = usize::try_from(size).ok()?;
+    let mut headers = (0..usize::try_from(count).ok()?).map(|i| table.saturating_add(i * size));
+    let header = headers.find(|at| number(*at, 4) == Some(PT_INTERP))?;
+    let (from, bytes) = (place(header + 8)?, place(header + 32)?);
+    let text = program.get(from..from.checked_add(bytes)?)?;
+    let text = std::str::from_utf8(text).ok()?;
+    Some(PathBuf::from(text.trim_end_matches('\0')))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::discover::find_postgres;
+
+    #[test]
+    fn a_program_names_its_loader() {
+        let own = fs::read("/proc/self/exe").unwrap();
+        assert!(interpreter(&own).unwrap().is_file());
+        assert_eq!(interpreter(&own[..40]), None);
+        assert_eq!(interpreter(b"#!/bin/sh\n"), None);
+    }
+
+    #[test]
+    fn a_program_is_started_with_the_libraries_of_its_own_root() {
+        let found = find_postgres(&[]).expect("PostgreSQL must be installed to run these tests");
+        // Seen at its own place, it runs without any mount.
+        let loader = Loader::of(&found[0], Path::new("/")).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let script = folder.path().join("it's postgres");
+        let account = EngineAccount::resolve(None).unwrap();
+        let text = loader.script(&found[0].program("postgres"));
+        write_program(&script, text.as_bytes(), &account).unwrap();
+        let said = std::process::Command::new("/bin/sh")
+            .arg(&script)
+            .arg("--version")
+            .output()
+            .unwrap();
+        let said = String::from_utf8(said.stdout).unwrap();
+        assert!(said.contains(&found[0].version().to_string()), "{said}");
+    }
+}

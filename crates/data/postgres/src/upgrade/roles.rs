@@ -1,0 +1,83 @@
+//! What a server lacks once its data was brought to a later major version: rights that versions see otherwise, and statistics.
+
+use quorate_engines::EngineError;
+
+use crate::admin::Commits;
+use crate::discover::EngineVersion;
+use crate::error::sql_error;
+use crate::roles::{grant_predefined, identifier, literal, run};
+use crate::running::RunningPostgres;
+use crate::{ADMIN_DATABASE, locales};
+
+/// Another C library sorts by our locales as the one before did, and PostgreSQL cannot know. Each connection would be warned.
+const REFRESH_COLLATIONS: &str = "
+    DO $do$ DECLARE name text; BEGIN
+        FOR name IN SELECT datname FROM pg_database
+                     WHERE datlocprovider = 'c' AND datcollversion <> pg_database_collation_actual_version(oid)
+        LOOP
+            EXECUTE format('ALTER DATABASE %I REFRESH COLLATION VERSION', name);
+        END LOOP;
+    END $do$;
+";
+
+/// Brings the roles of a server that was upgraded to what this version gives to new ones. Can be run again at any time.
+///
+/// From PostgreSQL 16 on `CREATEROLE` reaches only roles that its owner was made an administrator of, as whoever makes a role
+/// is. So the master user becomes that of all users' roles, which it was before.
+///
+/// # Errors
+/// [`EngineError::Sql`].
+pub async fn renew_roles(
+    server: &RunningPostgres,
+    version: EngineVersion,
+    master_user: &str,
+) -> Result<(), EngineError> {
+    let admin = server.admin().await?;
+    run(&admin, "renew the roles", &grant_predefined(version)).await?;
+    // The note that says what the databases have came with them, and what lies in `pg_catalog` did not: see `keep_up`.
+    let forget = format!("COMMENT ON DATABASE {ADMIN_DATABASE} IS NULL");
+    run(&admin, "have the databases looked after", &forget).await?;
+    if locales::are_used(&server.paths().data()) {
+        run(&admin, "record the collation versions", REFRESH_COLLATIONS).await?;
+    }
+    if version.major < 16 {
+        return Ok(());
+    }
+    // A role that the master user is itself a member of in a circle stays as it is.
+    let sql = format!(
+        "DO $do$ DECLARE role record; BEGIN
+             FOR role IN SELECT r.rolname, m.roleid IS NOT NULL AS is_member
+                           FROM pg_roles r
+                           LEFT JOIN pg_auth_members m ON m.roleid = r.oid AND m.member = {master}::regrole
+                          WHERE r.oid >= 16384 AND NOT r.rolsuper AND r.rolname !~ '^rds' AND r.oid <> {master}::regrole
+                            AND NOT coalesce(m.admin_option, false)
+             LOOP
+                 BEGIN
+                     EXECUTE format('GRANT %I TO %I WITH ADMIN TRUE' ||
+                         CASE WHEN role.is_member THEN '' ELSE ', INHERIT FALSE, SET FALSE' END, role.rolname, {name});
+                 EXCEPTION WHEN invalid_grant_operation THEN NULL;
+                 END;
+             END LOOP;
+         END $do$;",
+        master = literal(&identifier(master_user)),
+        name = literal(master_user),
+    );
+    run(&admin, "hand the users' roles to the master user", &sql).await
+}
+
+/// Gathers the planner's statistics of every database, which `pg_upgrade` leaves behind. Takes as long as it takes.
+///
+/// # Errors
+/// [`EngineError::Sql`].
+pub async fn analyze(server: &RunningPostgres) -> Result<(), EngineError> {
+    const DATABASES: &str = "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY oid";
+    let databases = server.admin().await?.query(DATABASES, &[]).await;
+    for row in databases.map_err(sql_error("ask for the databases"))? {
+        let name: String = row.get(0);
+        let client = server.admin.connect(&name, Commits::Local).await;
+        let client = client.map_err(sql_error(format!("connect to {name}")))?;
+        run(&client, "gather statistics", "SET statement_timeout = 0").await?;
+        run(&client, "gather statistics", "ANALYZE").await?;
+    }
+    Ok(())
+}

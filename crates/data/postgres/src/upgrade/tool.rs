@@ -1,0 +1,216 @@
+//! `pg_upgrade`, with the empty database that it fills, and the servers that it wants to find.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_engines::guard::{GuardExit, GuardedCommand};
+use quorate_engines::logins::TokenLogins;
+use quorate_engines::{EngineError, Limits, LogTail, MemberPaths, NO_SPACE, StopMode, strays};
+
+use super::old_programs::OldPrograms;
+use super::reason;
+use crate::admin::Commits;
+use crate::config::{PRELOAD, PostgresConfig};
+use crate::error::sql_error;
+use crate::modules::Modules;
+use crate::roles::{identifier, run};
+use crate::running::RunningPostgres;
+use crate::server::{PostgresHost, PostgresServer};
+use crate::tools::PostgresTools;
+use crate::{ADMIN_ROLE, locales};
+
+/// How long an empty server may take to start, and to stop.
+const EMPTY_WAIT: Duration = Duration::from_secs(60);
+
+/// One member's way to a later major version.
+#[derive(Debug, Clone)]
+pub struct PostgresUpgrade {
+    old: PostgresHost,
+    new: PostgresHost,
+    paths: MemberPaths,
+    place: MemberPaths,
+}
+
+impl PostgresUpgrade {
+    /// From the data at `paths`, which `old` runs, to `place` for `new`. See [`MemberPaths::prepare_upgrade`].
+    #[must_use]
+    pub fn new(
+        old: PostgresHost,
+        new: PostgresHost,
+        paths: MemberPaths,
+        place: MemberPaths,
+    ) -> PostgresUpgrade {
+        PostgresUpgrade {
+            old,
+            new,
+            paths,
+            place,
+        }
+    }
+
+    /// Makes the empty database, and has a server of the later version run on it for a moment with `config`.
+    ///
+    /// # Errors
+    /// [`EngineError::ExitedEarly`] when that server does not start; those of [`PostgresTools::initdb`].
+    pub async fn prepare(&self, config: PostgresConfig) -> Result<(), EngineError> {
+        let tools = PostgresTools::new(self.new.clone(), self.place.clone());
+        // `pg_upgrade` refuses another size.
+        let old = PostgresTools::new(self.old.clone(), self.paths.clone())
+            .controldata()
+            .await?;
+        tools.with_segment_bytes(old.segment_bytes).initdb().await?;
+        let server = PostgresServer::new(self.new.clone(), self.place.clone(), Limits::default());
+        let running = server.start(config.clone(), None, EMPTY_WAIT).await?;
+        if locales::are_used(&self.place.data()) {
+            // Users' databases are made from these. What lies in `pg_catalog` is in no dump.
+            for database in ["template1", "postgres", "template0"] {
+                add_collations(&running, database).await?;
+            }
+        }
+        running.stop(StopMode::Fast, EMPTY_WAIT).await?;
+        // Users' libraries are loaded, as some cannot be later. Ours have no business there.
+        let account = &self.new.account;
+        config.write(&self.place, account, &Modules::default(), Some(false))
+    }
+
+    /// Checks that the data can be brought over, while its server runs.
+    ///
+    /// # Errors
+    /// [`EngineError::Tool`] says why it cannot.
+    pub async fn check(&self, server: &RunningPostgres) -> Result<(), EngineError> {
+        refuse_logical_slots(server).await?;
+        self.run(&self.place, &["--check"]).await
+    }
+
+    /// Brings the data over; durable when this returns. No server runs on it. `config` is what it ran with.
+    ///
+    /// # Errors
+    /// [`EngineError::Tool`], [`EngineError::NoSpace`].
+    pub async fn bring_over(&self, config: PostgresConfig) -> Result<(), EngineError> {
+        let mut config = PostgresConfig {
+            upstream: None,
+            synchronous_standby: None,
+            token_logins: TokenLogins::Off,
+            ..config
+        };
+        // Its servers run among another version's libraries, and for the tool alone.
+        config.parameters.remove(PRELOAD);
+        let account = &self.old.account;
+        self.paths.clear(account).await?;
+        config.write(&self.paths, account, &Modules::default(), Some(false))?;
+        self.run(&self.paths, &[]).await
+    }
+
+    /// Runs the tool, which holds the lock of `locked`.
+    async fn run(&self, locked: &MemberPaths, options: &[&str]) -> Result<(), EngineError> {
+        let (paths, place) = (&self.paths, &self.place);
+        let [folder, socket] = paths.folder().shown();
+        let shown = [folder, socket, place.socket(), &self.new.modules];
+        let (old, new) = (&self.old.install, &self.new.install);
+        let account = &self.new.account;
+        let mut programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
+        // PostgreSQL takes a server that it cannot signal for dead, and would start a second one on its data.
+        programs.view.signals_server = locked != paths;
+        // Both servers find the locales by it.
+        let mut command = match [paths, place]
+            .into_iter()
+            .find(|of| locales::are_used(&of.data()))
+        {
+            Some(_) => {
+                locales::before_command(&self.new).map_err(EngineError::io("unpack the locales"))?
+            }
+            None => Vec::new(),
+        };
+        command.push(new.program("pg_upgrade").into());
+        for (name, value) in [
+            ("--old-bindir", programs.bin.as_path()),
+            ("--new-bindir", new.bin()),
+            ("--old-datadir", &paths.data()),
+            ("--new-datadir", &place.data()),
+            ("--socketdir", place.socket()),
+            ("--username", Path::new(ADMIN_ROLE)),
+        ] {
+            command.extend([OsString::from(name), value.into()]);
+        }
+        command.extend(options.iter().map(OsString::from));
+        strays::wait_unlocked(locked.folder(), &locked.data()).await?;
+        let log = place.root().join("log/pg_upgrade.log");
+        let (output, tail) = LogTail::open(&log, account)?;
+        let guarded = GuardedCommand {
+            guard: &self.new.guard,
+            account,
+            command,
+            workdir: place.root().to_path_buf(),
+            lock: Some(locked.lock()),
+            cgroup: None,
+            lease: None,
+            output,
+            view: programs.view,
+        };
+        let guarded = guarded.spawn().await;
+        let guarded = guarded.map_err(EngineError::io("start the guard of pg_upgrade"))?;
+        match guarded.wait().await {
+            GuardExit::Ended(0) => Ok(()),
+            exit => Err(self.failure(exit, &tail.read())),
+        }
+    }
+
+    fn failure(&self, exit: GuardExit, said: &str) -> EngineError {
+        if said.contains(NO_SPACE) {
+            return EngineError::NoSpace {
+                data: self.place.data(),
+                detail: said.to_owned(),
+            };
+        }
+        // The folder is the account's: what its links lead to is nobody's business.
+        let within = |file: &Path| file.starts_with(self.place.data());
+        let read = |file: &Path| {
+            let is_file = fs::symlink_metadata(file).is_ok_and(|found| found.is_file());
+            (is_file && within(file))
+                .then(|| fs::read_to_string(file).ok())
+                .flatten()
+        };
+        EngineError::Tool {
+            tool: "pg_upgrade",
+            exit: exit.to_string(),
+            detail: reason::refusal(said, read),
+        }
+    }
+}
+
+/// `pg_upgrade` would leave them behind without a word, as AWS refuses them.
+async fn refuse_logical_slots(server: &RunningPostgres) -> Result<(), EngineError> {
+    const QUERY: &str =
+        "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'logical' ORDER BY 1";
+    let rows = server.admin().await?.query(QUERY, &[]).await;
+    let rows = rows.map_err(sql_error("ask for logical replication slots"))?;
+    let names: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    Err(EngineError::Tool {
+        tool: "pg_upgrade",
+        exit: String::from("logical replication slots would be lost"),
+        detail: format!("drop {} first", names.join(", ")),
+    })
+}
+
+/// Gives a database of a server that nobody else uses the collations of our locales.
+async fn add_collations(server: &RunningPostgres, database: &str) -> Result<(), EngineError> {
+    let admin = server.admin().await?;
+    let name = identifier(database);
+    let is_closed = database == "template0";
+    let allow = |allowed| format!("ALTER DATABASE {name} ALLOW_CONNECTIONS {allowed}");
+    if is_closed {
+        run(&admin, "open a template", &allow(true)).await?;
+    }
+    let client = server.admin.connect(database, Commits::Local).await;
+    let client = client.map_err(sql_error(format!("connect to {database}")))?;
+    run(&client, "add collations", &locales::collations()).await?;
+    if is_closed {
+        run(&admin, "close a template", &allow(false)).await?;
+    }
+    Ok(())
+}

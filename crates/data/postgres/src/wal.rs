@@ -1,0 +1,276 @@
+//! The records of a write-ahead log that lies in a folder: as much of them as tells where a restore ends, and what it needs.
+//!
+//! The layouts are those of `xlog_internal.h`, `xlogrecord.h`, `xact.h` and `pg_control.h`, which are alike in versions 15 to 18.
+//! Checksums are left to the server that replays the log.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use quorate_base::UnixMillis;
+use quorate_engines::WalPosition;
+
+use crate::seen::Seen;
+use crate::timelines::Ancestry;
+
+const PAGE_BYTES: u64 = 8_192;
+const RECORD_HEADER_BYTES: usize = 24;
+/// So much of a record's start has all that is read of it.
+const HEAD_BYTES: usize = 64;
+/// In a page's header: it goes on with a record; it is the long one of a segment's first page.
+const CONTINUES: u64 = 1;
+const LONG_HEADER: u64 = 2;
+/// The resource managers, and the kinds of their records.
+const XLOG: u8 = 0;
+const SWITCH: u8 = 0x40;
+const BACKUP_END: u8 = 0x50;
+const PARAMETER_CHANGE: u8 = 0x60;
+const XACT: u8 = 1;
+const COMMIT: u8 = 0x00;
+const PREPARE: u8 = 0x10;
+const ABORT: u8 = 0x20;
+const COMMIT_PREPARED: u8 = 0x30;
+const ABORT_PREPARED: u8 = 0x40;
+/// The fields of `xl_parameter_change`.
+const LIMITS: [&str; 5] = [
+    "max_connections",
+    "max_worker_processes",
+    "max_wal_senders",
+    "max_prepared_transactions",
+    "max_locks_per_transaction",
+];
+/// PostgreSQL counts microseconds from the year 2000.
+const YEAR_2000_MS: u64 = 946_684_800_000;
+
+/// Where the copy that a log is replayed on begins.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Backup {
+    /// Its first record.
+    pub(crate) start: WalPosition,
+    /// A copy of a standby is consistent from here on; zero for that of a primary, whose log has a record for it.
+    pub(crate) consistent_at: WalPosition,
+}
+
+/// What a log holds, up to a moment.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Survey {
+    /// The last record to replay. None unless a transaction ends after the moment.
+    ///
+    /// A server that is given the moment itself goes on to just before that transaction's commit. By then a `DROP DATABASE` has
+    /// removed its files.
+    pub(crate) last: Option<WalPosition>,
+    /// The highest limits that the source ran with: a server with lower ones stops replaying there.
+    pub(crate) limits: BTreeMap<String, u64>,
+}
+
+/// Where a log has the transactions of a snapshot.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct LastSeen {
+    /// The last commit that the snapshot sees.
+    pub(crate) at: Option<WalPosition>,
+    /// Whether a commit before it is not seen, or may not be. Transactions become visible in nearly the order of the log.
+    pub(crate) has_others: bool,
+}
+
+/// A log's files.
+pub(crate) struct Wal<'a> {
+    folder: &'a Path,
+    ancestry: Ancestry,
+    segment_bytes: u64,
+    /// The segment that was read last, with its number.
+    segment: Option<(u64, Vec<u8>)>,
+}
+
+/// The start of one record.
+struct Record {
+    at: WalPosition,
+    head: Vec<u8>,
+}
+
+impl<'a> Wal<'a> {
+    pub(crate) fn new(folder: &'a Path, ancestry: Ancestry, segment_bytes: u64) -> Wal<'a> {
+        Wal {
+            folder,
+            ancestry,
+            segment_bytes,
+            segment: None,
+        }
+    }
+
+    /// Reads the log from a backup's start to the first transaction that ends after `to`, or to its end. Blocks.
+    pub(crate) fn survey(&mut self, backup: Backup, to: Option<UnixMillis>) -> io::Result<Survey> {
+        let to_us = to.map(|to| to.0.saturating_sub(YEAR_2000_MS).saturating_mul(1_000));
+        let (mut survey, mut needed) = (Survey::default(), None);
+        let mut at = backup.start.0;
+        while let Some(record) = self.record(&mut at)? {
+            let data = |at, bytes| number(record.data()?, at, bytes);
+            let ended_us = match record.kind() {
+                (XACT, COMMIT | ABORT | COMMIT_PREPARED | ABORT_PREPARED) => data(0, 8),
+                (XACT, PREPARE) => data(16, 8),
+                _ => None,
+            };
+            if ended_us.zip(to_us).is_some_and(|(ended, to)| ended > to) {
+                survey.last = needed;
+                break;
+            }
+            let ends_backup = record.kind() == (XLOG, BACKUP_END);
+            if ended_us.is_some() || ends_backup || record.at < backup.consistent_at {
+                needed = Some(record.at);
+            }
+            if record.kind() == (XLOG, SWITCH) {
+                at = at.next_multiple_of(self.segment_bytes);
+            } else if record.kind() == (XLOG, PARAMETER_CHANGE) {
+                for (field, name) in LIMITS.into_iter().enumerate() {
+                    let highest = survey.limits.entry(name.to_owned()).or_default();
+                    *highest = data(field * 4, 4).unwrap_or(0).max(*highest);
+                }
+            }
+        }
+        Ok(survey)
+    }
+
+    /// Reads the log from a backup's start to its end, for the commits that a snapshot sees. Blocks.
+    pub(crate) fn last_seen(&mut self, backup: Backup, seen: &Seen) -> io::Result<LastSeen> {
+        /// Far above the time from a commit's record to its visibility.
+        const NEAR_US: u64 = 10_000_000;
+        let (mut last, mut last_us, mut has_unseen) = (LastSeen::default(), 0, false);
+        // Their records have the transaction's number beyond what is read.
+        let mut prepared_us = Vec::new();
+        let mut at = backup.start.0;
+        while let Some(record) = self.record(&mut at)? {
+            let ended_us = || {
+                record
+                    .data()
+                    .and_then(|data| number(data, 0, 8))
+                    .unwrap_or(0)
+            };
+            match record.kind() {
+                (XLOG, SWITCH) => at = at.next_multiple_of(self.segment_bytes),
+                (XACT, COMMIT_PREPARED) => prepared_us.push(ended_us()),
+                (XACT, COMMIT) if seen.has(record.transaction()) => {
+                    (last.at, last.has_others, last_us) = (Some(record.at), has_unseen, ended_us());
+                }
+                (XACT, COMMIT) => has_unseen = true,
+                _ => {}
+            }
+        }
+        last.has_others |= prepared_us.iter().any(|us| us.abs_diff(last_us) < NEAR_US);
+        Ok(last)
+    }
+
+    /// Whether no whole record starts at a position, and no later segment up to `last_segment` was begun. Blocks.
+    pub(crate) fn ends_at(&mut self, end: WalPosition, last_segment: u64) -> io::Result<bool> {
+        for later in end.0.div_ceil(self.segment_bytes)..=last_segment {
+            if self.page(later * self.segment_bytes)?.is_some() {
+                return Ok(false);
+            }
+        }
+        let mut at = end.0.next_multiple_of(8);
+        Ok(self.record(&mut at)?.is_none())
+    }
+
+    /// The record at `at`, which moves to the next one. None where the log ends.
+    fn record(&mut self, at: &mut u64) -> io::Result<Option<Record>> {
+        let mut record = Record {
+            at: WalPosition(0),
+            head: Vec::with_capacity(HEAD_BYTES),
+        };
+        // Of the record's bytes; none before its start.
+        let mut left: Option<usize> = None;
+        while left != Some(0) {
+            let start = *at - *at % PAGE_BYTES;
+            let Some(page) = self.page(start)? else {
+                return Ok(None);
+            };
+            if *at == start {
+                let flags = number(page, 2, 2).unwrap_or(0);
+                *at += if flags & LONG_HEADER == 0 { 24 } else { 40 };
+                if flags & CONTINUES == 0 {
+                    // A crash has cut the record short, and the server went on with another one.
+                    left = None;
+                }
+            }
+            let rest = &page[usize::try_from(*at - start).map_err(io::Error::other)?..];
+            let bytes = match left {
+                Some(bytes) => bytes,
+                None => {
+                    let whole = number(rest, 0, 4).and_then(|bytes| usize::try_from(bytes).ok());
+                    let Some(whole) = whole.filter(|bytes| *bytes >= RECORD_HEADER_BYTES) else {
+                        return Ok(None);
+                    };
+                    record.at = WalPosition(*at);
+                    record.head.clear();
+                    whole
+                }
+            };
+            let here = bytes.min(rest.len());
+            let kept = here.min(HEAD_BYTES - record.head.len());
+            record.head.extend_from_slice(&rest[..kept]);
+            *at += here as u64;
+            left = Some(bytes - here);
+        }
+        *at = at.next_multiple_of(8);
+        Ok(Some(record))
+    }
+
+    /// The page that begins at a position; none where it was never written.
+    fn page(&mut self, start: u64) -> io::Result<Option<&[u8]>> {
+        let wanted = start / self.segment_bytes;
+        if self
+            .segment
+            .as_ref()
+            .is_none_or(|(read, _)| *read != wanted)
+        {
+            let name = self.ancestry.segment_file(wanted, self.segment_bytes);
+            self.segment = match fs::read(self.folder.join(name)) {
+                Err(e) if e.kind() == io::ErrorKind::NotFound => None,
+                read => Some((wanted, read?)),
+            };
+        }
+        let from = usize::try_from(start % self.segment_bytes).map_err(io::Error::other)?;
+        let bytes = self.segment.as_ref().map(|(_, bytes)| bytes);
+        let page = bytes.and_then(|bytes| bytes.get(from..from + PAGE_BYTES as usize));
+        Ok(page.filter(|page| number(page, 8, 8) == Some(start)))
+    }
+}
+
+impl Record {
+    /// The resource manager, and which of its records this is.
+    fn kind(&self) -> (u8, u8) {
+        let (info, manager) = (self.head[16], self.head[17]);
+        (manager, info & if manager == XACT { 0x70 } else { 0xF0 })
+    }
+
+    fn transaction(&self) -> u32 {
+        u32::from_ne_bytes([4, 5, 6, 7].map(|at| self.head[at]))
+    }
+
+    /// The start of the main data, of a record that names no pages.
+    fn data(&self) -> Option<&[u8]> {
+        let mut rest = &self.head[RECORD_HEADER_BYTES..];
+        loop {
+            // `XLR_BLOCK_ID_…`: short data, long data, an origin, the transaction at the top.
+            match rest.first()? {
+                255 => return rest.get(2..),
+                254 => return rest.get(5..),
+                253 => rest = rest.get(3..)?,
+                252 => rest = rest.get(5..)?,
+                _ => return None,
+            }
+        }
+    }
+}
+
+/// A number of up to eight bytes. The server is on this machine, or on one with the same order of bytes.
+pub(crate) fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
+    let bytes = bytes.get(at..at + length)?;
+    Some(match length {
+        2 => u16::from_ne_bytes(bytes.try_into().ok()?).into(),
+        4 => u32::from_ne_bytes(bytes.try_into().ok()?).into(),
+        _ => u64::from_ne_bytes(bytes.try_into().ok()?),
+    })
+}
+
+#[cfg(test)]
+mod tests;

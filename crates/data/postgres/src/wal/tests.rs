@@ -1,0 +1,173 @@
+//! Logs that are written here, record by record.
+
+use quorate_engines::TimelineId;
+
+use super::*;
+
+const SEGMENT: u64 = 4 * PAGE_BYTES;
+const DATABASE: u8 = 4;
+
+/// A log from position 0 on.
+#[derive(Default)]
+struct Log(Vec<u8>);
+
+impl Log {
+    fn begin_page(&mut self, continues: bool) {
+        let at = self.0.len() as u64;
+        if !at.is_multiple_of(PAGE_BYTES) {
+            return;
+        }
+        let is_long = at.is_multiple_of(SEGMENT);
+        let mut header = vec![0; if is_long { 40 } else { 24 }];
+        let flags = u16::from(continues) | u16::from(is_long) << 1;
+        header[2..4].copy_from_slice(&flags.to_ne_bytes());
+        header[8..16].copy_from_slice(&at.to_ne_bytes());
+        self.0.extend(header);
+    }
+
+    fn add(&mut self, kind: (u8, u8), data: &[u8]) -> WalPosition {
+        self.begin_page(false);
+        let at = WalPosition(self.0.len() as u64);
+        let mut record = [&[0; RECORD_HEADER_BYTES][..], &[254, 0, 0, 0, 0], data].concat();
+        let bytes = u32::try_from(record.len()).unwrap();
+        record[..4].copy_from_slice(&bytes.to_ne_bytes());
+        (record[17], record[16]) = kind;
+        for byte in record {
+            self.begin_page(true);
+            self.0.push(byte);
+        }
+        self.pad(8);
+        at
+    }
+
+    fn commit(&mut self, second: u64) -> WalPosition {
+        self.add((XACT, COMMIT), &(second * 1_000_000).to_ne_bytes())
+    }
+
+    fn pad(&mut self, to: u64) {
+        let length = (self.0.len() as u64).next_multiple_of(to);
+        self.0.resize(usize::try_from(length).unwrap(), 0);
+    }
+
+    fn commit_of(&mut self, transaction: u32) -> WalPosition {
+        let at = self.commit(100);
+        let field = usize::try_from(at.0).unwrap() + 4;
+        self.0[field..field + 4].copy_from_slice(&transaction.to_ne_bytes());
+        at
+    }
+
+    fn survey(&self, second: u64) -> Survey {
+        let to = Some(UnixMillis(YEAR_2000_MS + second * 1_000));
+        self.read(|wal, backup| wal.survey(backup, to))
+    }
+
+    fn last_seen(&self, snapshot: &str) -> (Option<WalPosition>, bool) {
+        let last = self.read(|wal, backup| wal.last_seen(backup, &Seen::parse(snapshot).unwrap()));
+        (last.at, last.has_others)
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T>) -> T {
+        let folder = tempfile::tempdir().unwrap();
+        let ancestry = Ancestry::parse("", TimelineId(1)).unwrap();
+        let mut whole = Log(self.0.clone());
+        whole.pad(SEGMENT);
+        for (number, bytes) in (0..).zip(whole.0.chunks(SEGMENT as usize)) {
+            let name = ancestry.segment_file(number, SEGMENT);
+            fs::write(folder.path().join(name), bytes).unwrap();
+        }
+        let backup = Backup {
+            start: WalPosition(40),
+            consistent_at: WalPosition(0),
+        };
+        read(&mut Wal::new(folder.path(), ancestry, SEGMENT), backup).unwrap()
+    }
+}
+
+#[test]
+fn a_snapshot_has_a_place_unless_it_sees_commits_in_another_order() {
+    let mut log = Log::default();
+    let [_, twelve, _, thirteen] = [10, 12, 11, 13].map(|number| log.commit_of(number));
+    assert_eq!(log.last_seen("11:13:11"), (Some(twelve), false));
+    assert_eq!(log.last_seen("11:14:11"), (Some(thirteen), true));
+    assert_eq!(log.last_seen("9:9:"), (None, false));
+    log.add((XACT, COMMIT_PREPARED), &101_000_000_u64.to_ne_bytes());
+    assert_eq!(log.last_seen("14:14:"), (Some(thirteen), true));
+}
+
+#[test]
+fn a_restore_ends_with_the_last_transaction_before_its_moment() {
+    let mut log = Log::default();
+    let backup_end = log.add((XLOG, BACKUP_END), &[0; 8]);
+    log.add((XLOG, SWITCH), &[]);
+    log.pad(SEGMENT);
+    let first = log.commit(10);
+    log.add((DATABASE, 0), &vec![7; 50_000]);
+    let second = log.commit(20);
+    log.add((DATABASE, 0x20), &[0; 12]);
+    log.commit(30);
+    for (moment, last) in [
+        (5, Some(backup_end)),
+        (10, Some(first)),
+        (29, Some(second)),
+        (30, None),
+    ] {
+        assert_eq!(log.survey(moment).last, last, "{moment}");
+    }
+}
+
+#[test]
+fn a_commit_is_read_wherever_a_page_ends_within_it() {
+    for filler in 8_040..8_130 {
+        let mut log = Log::default();
+        log.add((DATABASE, 0), &vec![7; filler]);
+        let first = log.commit(10);
+        log.commit(20);
+        assert_eq!(log.survey(15).last, Some(first), "{filler}");
+    }
+}
+
+#[test]
+fn a_record_that_a_crash_cut_short_is_passed_over() {
+    let mut log = Log::default();
+    log.add((DATABASE, 0), &vec![7; 20_000]);
+    log.0.truncate(PAGE_BYTES as usize);
+    let first = log.commit(10);
+    log.commit(20);
+    assert_eq!(log.survey(15).last, Some(first));
+}
+
+#[test]
+fn the_highest_limits_before_the_moment_are_found() {
+    let mut log = Log::default();
+    for (connections, second) in [(300_u32, 10), (100, 20), (900, 30)] {
+        log.commit(second);
+        let limits = [connections, 8, 25, 0, 64].map(u32::to_ne_bytes);
+        log.add((XLOG, PARAMETER_CHANGE), &limits.concat());
+    }
+    let limits = log.survey(25).limits;
+    let found = ["max_connections", "max_locks_per_transaction"].map(|name| limits[name]);
+    assert_eq!(found, [300, 64]);
+}
+
+#[test]
+fn a_promotion_must_fork_at_the_very_end_of_the_newest_timeline() {
+    let mut log = Log::default();
+    let first = log.commit(10);
+    log.add((DATABASE, 0), &vec![7; 50_000]);
+    let last = log.commit(20);
+    let end = WalPosition(log.0.len() as u64);
+    let is_accepted = |at: WalPosition, timeline: u32, lacks_first_segment: bool| {
+        log.read(|wal, _| {
+            let history = wal.folder.join(format!("{timeline:08X}.history"));
+            fs::write(history, format!("1\t{at}\tpromoted\n"))?;
+            if lacks_first_segment {
+                fs::remove_file(wal.folder.join(wal.ancestry.segment_file(0, SEGMENT)))?;
+            }
+            Ok(crate::shared_standby::check_fork(wal.folder, SEGMENT).is_ok())
+        })
+    };
+    assert!(is_accepted(end, 2, false));
+    assert!(!is_accepted(last, 2, false));
+    assert!(!is_accepted(first, 2, true));
+    assert!(!is_accepted(end, 3, false));
+}
