@@ -129,3 +129,6 @@ impl Session {
         rights
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -8,6 +8,8 @@ mod request;
 mod service;
 mod simulate;
 mod sts;
+#[cfg(test)]
+mod tests;
 
 pub use service::IamService;
 pub use sts::StsService;

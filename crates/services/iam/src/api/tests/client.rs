@@ -1,0 +1,163 @@
+//! Calls the gate as the front door does, after it has checked a signature.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Catalog, Txn};
+use quorate_policy::{Circumstances, Need};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::{Call, Service};
+
+use crate::{AccessKeyRecord, Caller, Enforcement, Gate, IamService, StsService};
+
+pub(super) const EVERYTHING: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
+type Members<'a> = &'a [(&'a str, &'a str)];
+
+/// The holder of one key.
+pub(super) struct Client {
+    pub(super) gate: Arc<Gate>,
+    pub(super) key: String,
+    pub(super) token: Option<String>,
+}
+
+pub(super) fn allow(action: &str) -> Value {
+    json!({"Effect": "Allow", "Action": action, "Resource": "*"})
+}
+
+pub(super) fn deny(action: &str) -> Value {
+    json!({"Effect": "Deny", "Action": action, "Resource": "*"})
+}
+
+pub(super) fn policy(statements: Value) -> String {
+    json!({"Version": "2012-10-17", "Statement": statements}).to_string()
+}
+
+/// The text of the first element with this name.
+pub(super) fn text<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    xml.split_once(&format!("<{name}>"))?.1.split('<').next()
+}
+
+/// The administrator of an empty account.
+pub(super) async fn administrator(enforcement: Enforcement) -> Client {
+    let catalog = Catalog::in_memory();
+    let record = AccessKeyRecord {
+        secret: "fake".into(),
+        account: Default::default(),
+        created_at: UnixMillis(0),
+    };
+    catalog
+        .commit(Txn::new().put("AKIAFAKE", &record))
+        .await
+        .unwrap();
+    let regions = vec![("us-east-1".parse().unwrap(), catalog)];
+    Client {
+        gate: Gate::start(regions, enforcement, false),
+        key: "AKIAFAKE".into(),
+        token: None,
+    }
+}
+
+impl Client {
+    /// The error is AWS's code.
+    pub(super) fn caller(&self) -> Result<Caller, &'static str> {
+        let found = self.gate.directory.find(&self.key, self.token.as_deref());
+        let key = found.map_err(|error| FrontDoorError::from(error).code)?;
+        Ok(Caller {
+            key,
+            source: None,
+            is_secure: false,
+        })
+    }
+
+    pub(super) fn request(&self, action: &str, members: Members<'_>) -> Call {
+        let mut headers = http::HeaderMap::new();
+        headers.insert(
+            "content-type",
+            "application/x-www-form-urlencoded".parse().unwrap(),
+        );
+        if let Some(token) = &self.token {
+            headers.insert("x-amz-security-token", token.parse().unwrap());
+        }
+        let body = form_urlencoded::Serializer::new(String::new())
+            .append_pair("Action", action)
+            .extend_pairs(members)
+            .finish();
+        Call {
+            region: "us-east-1".parse().unwrap(),
+            account: Default::default(),
+            access_key: self.key.clone(),
+            request_id: String::new(),
+            method: http::Method::POST,
+            target: "/".into(),
+            headers,
+            body: body.into(),
+        }
+    }
+
+    /// The XML of the answer, which may be an error.
+    pub(super) async fn ask(&self, action: &str, members: Members<'_>) -> String {
+        let directory = self.gate.directory.clone();
+        let service: Box<dyn Service> = match action {
+            "AssumeRole" | "GetSessionToken" | "GetCallerIdentity" => Box::new(StsService {
+                directory,
+                is_for_tests: false,
+            }),
+            _ => Box::new(IamService {
+                directory,
+                is_preferred: true,
+                is_for_tests: false,
+            }),
+        };
+        let caller = self.caller().unwrap();
+        let call = self.request(action, members);
+        let answer = self.gate.call(&caller, &*service, call).await;
+        String::from_utf8(answer.body().to_vec()).unwrap()
+    }
+
+    pub(super) async fn ok(&self, action: &str, members: Members<'_>) -> String {
+        let xml = self.ask(action, members).await;
+        assert_eq!(text(&xml, "Code"), None, "{action}: {xml}");
+        xml
+    }
+
+    /// Expects `AccessDenied` with these words.
+    pub(super) async fn denied(&self, action: &str, members: Members<'_>, words: &str) {
+        let xml = self.ask(action, members).await;
+        assert_eq!(text(&xml, "Code"), Some("AccessDenied"), "{xml}");
+        assert!(xml.contains(words), "{xml}");
+    }
+
+    /// The holder of the key that a call returns.
+    pub(super) async fn issue(&self, action: &str, members: Members<'_>) -> Client {
+        let xml = self.ok(action, members).await;
+        Client {
+            gate: self.gate.clone(),
+            key: text(&xml, "AccessKeyId").unwrap().into(),
+            token: text(&xml, "SessionToken").map(str::to_owned),
+        }
+    }
+
+    /// Creates a user with one inline policy and one key.
+    pub(super) async fn user(&self, name: &str, statements: Value) -> Client {
+        let document = policy(statements);
+        let members = [
+            ("UserName", name),
+            ("PolicyName", "own"),
+            ("PolicyDocument", &document),
+        ];
+        self.ok("CreateUser", &members[..1]).await;
+        self.ok("PutUserPolicy", &members).await;
+        self.issue("CreateAccessKey", &members[..1]).await
+    }
+
+    /// The decision on another service's action. The error is the refusal's sentence.
+    pub(super) fn may(&self, action: &str, resource: &str) -> Result<(), String> {
+        let key = self.caller().unwrap().key;
+        let judged = key
+            .rights
+            .judge(&Need::new(action, resource), &Circumstances::default());
+        judged.map_err(|denial| denial.to_string())
+    }
+}

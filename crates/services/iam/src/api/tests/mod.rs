@@ -1,0 +1,6 @@
+//! IAM and STS behind the gate, on a catalog in memory. Sources: the IAM user guide, and `docs/access.md`.
+
+mod client;
+mod gate;
+mod sessions;
+mod users;
