@@ -142,3 +142,6 @@ impl Constraint {
         condition
     }
 }
+
+#[cfg(test)]
+mod tests;

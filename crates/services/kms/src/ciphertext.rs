@@ -67,3 +67,6 @@ fn sealing_key(material: &Material, context: &EncryptionContext) -> Key {
     }
     material.secret.derive(&purpose)
 }
+
+#[cfg(test)]
+mod tests;

@@ -11,5 +11,7 @@ mod rights;
 mod rotation;
 mod service;
 mod tags;
+#[cfg(test)]
+mod tests;
 
 pub use service::KmsService;

@@ -1,0 +1,6 @@
+//! The API on a catalog in memory. Sources: the KMS API reference, and `docs/kms.md`.
+
+mod client;
+mod encryption;
+mod keys;
+mod rights;
