@@ -149,4 +149,26 @@ mod tests {
             assert_eq!(statement.text == sql, statement.names.is_empty(), "{sql}");
         }
     }
+
+    #[test]
+    fn parameters_are_bound_by_their_whole_names_in_the_statements_order() {
+        let given =
+            r#"[{"name":"id","value":{"longValue":1}},{"name":"id2","value":{"longValue":2}}]"#;
+        let given: Vec<Parameter> = serde_json::from_str(given).unwrap();
+        for (dialect, expected) in [
+            (Postgres, &["id2", "id"][..]),
+            (Mysql, &["id2", "id", "id2"]),
+        ] {
+            let statement = Statement::of("select :id2, :id where a=:id2", dialect);
+            let bound = statement.bind(&given).unwrap();
+            assert_eq!(
+                Vec::from_iter(bound.iter().map(|it| it.name.as_str())),
+                expected
+            );
+            assert_eq!(
+                statement.bind(&given[..1]).unwrap_err(),
+                Refusal::BadRequest("Cannot find parameter: id2".into())
+            );
+        }
+    }
 }

@@ -210,3 +210,67 @@ impl Records {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(text: &str) -> Cell {
+        Cell::Text(text.into())
+    }
+
+    fn answer(jdbc: Jdbc, cell: Cell, request: &str) -> Value {
+        let mut records = Records::default();
+        records.columns.push(Column {
+            name: "own".into(),
+            label: "a\"b".into(),
+            type_name: String::new(),
+            jdbc,
+            is_array: matches!(cell, Cell::Array(_)),
+        });
+        records.push(vec![cell]).unwrap();
+        let answer = records.answer(&serde_json::from_str(request).unwrap());
+        serde_json::from_str(&answer.unwrap()).unwrap()
+    }
+
+    /// The table of JDBC types in "Data API operations reference", and `ResultSetOptions`.
+    #[test]
+    fn each_type_becomes_the_field_that_aws_documents() {
+        let options = r#"{"resultSetOptions":{"decimalReturnType":"DOUBLE_OR_LONG","longReturnType":"STRING"}}"#;
+        #[rustfmt::skip]
+        let cases = [
+            (Jdbc::Integer, Cell::Null, "{}", json!({"isNull": true})),
+            (Jdbc::Bit, text("0"), "{}", json!({"booleanValue": false})),
+            (Jdbc::BigInt, text("9223372036854775807"), "{}", json!({"longValue": i64::MAX})),
+            (Jdbc::BigInt, text("9223372036854775808"), "{}", json!({"stringValue": "9223372036854775808"})),
+            (Jdbc::BigInt, text("7"), options, json!({"stringValue": "7"})),
+            (Jdbc::Double, text("-inf"), "{}", json!({"doubleValue": "-Infinity"})),
+            (Jdbc::Decimal, text("1.50"), "{}", json!({"stringValue": "1.50"})),
+            (Jdbc::Decimal, text("1.50"), options, json!({"doubleValue": 1.5})),
+            (Jdbc::Numeric, text("2"), options, json!({"longValue": 2})),
+            (Jdbc::VarChar, text("\"é\n"), "{}", json!({"stringValue": "\"é\n"})),
+            (Jdbc::Binary, Cell::Blob(vec![0, 255]), "{}", json!({"blobValue": "AP8="})),
+            (Jdbc::Integer, Cell::Array(vec![text("1")]), "{}", json!({"arrayValue": {"longValues": [1]}})),
+            (Jdbc::Bit, Cell::Array(Vec::new()), "{}", json!({"arrayValue": {"booleanValues": []}})),
+        ];
+        for (jdbc, cell, request, field) in cases {
+            assert_eq!(answer(jdbc, cell, request)["records"], json!([[field]]));
+        }
+    }
+
+    #[test]
+    fn formatted_records_go_by_label_and_replace_records_and_metadata() {
+        let request = r#"{"formatRecordsAs":"JSON","includeResultMetadata":true}"#;
+        assert_eq!(
+            answer(Jdbc::Integer, text("7"), request),
+            json!({"formattedRecords": r#"[{"a\"b":7}]"#, "numberOfRecordsUpdated": 0})
+        );
+    }
+
+    #[test]
+    fn all_rows_together_have_at_most_one_mebibyte() {
+        let mut records = Records::default();
+        let pushed = [1_048_000, 600].map(|bytes| records.push(vec![Cell::Blob(vec![0; bytes])]));
+        assert_eq!(pushed, [Ok(()), Err(Refusal::too_large())]);
+    }
+}

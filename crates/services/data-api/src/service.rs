@@ -252,3 +252,50 @@ impl Service for DataService {
         Protocol::Json.error(request_id, error)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sessions::tests::scripted;
+
+    /// The steps that the engine got, and whether the transaction is still open.
+    async fn outcome(operation: Operation, body: Value) -> (Vec<String>, bool) {
+        let (sessions, held, transcript) = scripted();
+        let request = || serde_json::from_value::<Request>(body.clone()).unwrap();
+        if let Err(refusal) = carry_out(sessions.clone(), held, operation, request()).await {
+            let status = FrontDoorError::from(refusal).status;
+            assert_eq!(status.as_u16(), 400, "SDKs must not retry it");
+        }
+        let steps = transcript.lock().unwrap().clone();
+        (steps, sessions.resume(&request()).is_ok())
+    }
+
+    #[tokio::test]
+    async fn a_transaction_outlives_an_error_but_not_a_deadlock_or_a_timeout() {
+        for (operation, sql, steps, is_open) in [
+            (Operation::Begin, "", &["begin"][..], true),
+            (Operation::Execute, "fail", &["fail"], true),
+            (Operation::Execute, "deadlock", &["deadlock"], false),
+            (Operation::Execute, "hang", &["hang", "abort"], false),
+            (Operation::Commit, "", &["commit", "reset"], false),
+            (Operation::Rollback, "", &["rollback", "reset"], false),
+        ] {
+            let found = outcome(operation, json!({"sql": sql, "transactionId": "t"})).await;
+            assert_eq!(found.0, steps);
+            assert_eq!(found.1, is_open, "{steps:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_batch_commits_only_whole_and_never_its_callers_transaction() {
+        let set = json!([{"name": "a", "value": {"stringValue": "it's"}}]);
+        for (id, second, steps) in [
+            ("", &set, &["begin", "$1", "$1", "commit", "reset"][..]),
+            ("", &json!([]), &["begin", "$1"]),
+            ("t", &set, &["$1", "$1"]),
+        ] {
+            let body = json!({"sql": ":a", "transactionId": id, "parameterSets": [set, second]});
+            assert_eq!(outcome(Operation::Batch, body).await.0, steps);
+        }
+    }
+}

@@ -170,3 +170,6 @@ impl Sessions {
         self.state().transactions.remove(id);
     }
 }
+
+#[cfg(test)]
+pub(crate) mod tests;

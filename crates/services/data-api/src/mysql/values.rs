@@ -112,3 +112,44 @@ fn time(hours: u32, minutes: u8, seconds: u8, micros: u32) -> String {
         fraction.trim_end_matches(['0', '.'])
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_get_the_types_and_texts_of_jdbc() {
+        #[rustfmt::skip]
+        let cases = [
+            (T::MYSQL_TYPE_TINY, 1, Value::Int(1), Jdbc::Bit, "1"),
+            (T::MYSQL_TYPE_TINY, 4, Value::Int(1), Jdbc::TinyInt, "1"),
+            (T::MYSQL_TYPE_BIT, 1, Value::Bytes(vec![0]), Jdbc::Bit, "0"),
+            (T::MYSQL_TYPE_LONGLONG, 20, Value::UInt(u64::MAX), Jdbc::BigInt, "18446744073709551615"),
+            (T::MYSQL_TYPE_FLOAT, 12, Value::Float(0.1), Jdbc::Real, "0.1"),
+            (T::MYSQL_TYPE_NEWDECIMAL, 5, "1.50".into(), Jdbc::Decimal, "1.50"),
+            (T::MYSQL_TYPE_JSON, 0, "{}".into(), Jdbc::VarChar, "{}"),
+            (T::MYSQL_TYPE_DATE, 10, Value::Date(2024, 2, 9, 0, 0, 0, 0), Jdbc::Date, "2024-02-09"),
+            (T::MYSQL_TYPE_DATETIME, 26, Value::Date(2024, 2, 9, 1, 2, 3, 45_000), Jdbc::Timestamp, "2024-02-09 01:02:03.045"),
+            (T::MYSQL_TYPE_TIME, 10, Value::Time(true, 34, 22, 59, 50, 0), Jdbc::Time, "-838:59:50"),
+        ];
+        for (of, length, value, jdbc, text) in cases {
+            let described = mysql_async::Column::new(of)
+                .with_column_length(length)
+                .with_character_set(63);
+            let column = column(&described);
+            assert_eq!(column.jdbc, jdbc, "{of:?}");
+            assert_eq!(cell((value, &column)), Ok(Cell::Text(text.into())));
+        }
+    }
+
+    #[test]
+    fn the_character_set_tells_a_blob_from_a_text() {
+        for (set, expected) in [
+            (63, Cell::Blob(b"a".to_vec())),
+            (255, Cell::Text("a".into())),
+        ] {
+            let described = mysql_async::Column::new(T::MYSQL_TYPE_BLOB).with_character_set(set);
+            assert_eq!(cell(("a".into(), &column(&described))), Ok(expected));
+        }
+    }
+}

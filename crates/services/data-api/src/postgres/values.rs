@@ -243,3 +243,74 @@ fn numeric(mut raw: &[u8]) -> Coded<String> {
         &fraction[..scale]
     ))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The bytes are those of PostgreSQL's send functions, such as `numeric_send`.
+    #[test]
+    fn binary_values_become_the_text_that_postgresql_prints() {
+        #[rustfmt::skip]
+        let cases = [
+            (Type::INT8, "8000000000000000", "-9223372036854775808"),
+            (Type::FLOAT4, "3dcccccd", "0.1"),
+            (Type::NUMERIC, "0000 0000 0000 0003", "0.000"),
+            (Type::NUMERIC, "0001 0001 0000 0000 0001", "10000"),
+            (Type::NUMERIC, "0003 0001 4000 0003 0001 0929 1a7c", "-12345.678"),
+            (Type::NUMERIC, "0001 fffe 0000 0005 03e8", "0.00001"),
+            (Type::NUMERIC, "0000 0000 c000 0000", "NaN"),
+            (Type::NUMERIC, "0000 0000 f000 0020", "-Infinity"),
+            (Type::DATE, "0000003b", "2000-02-29"),
+            (Type::DATE, "80000000", "-infinity"),
+            (Type::TIME, "00000000000003e8", "00:00:00.001"),
+            (Type::TIME, "000000141dd76000", "24:00:00"),
+            (Type::TIMESTAMP, "ffffffffffffffff", "1999-12-31 23:59:59.999999"),
+            (Type::TIMESTAMP, "7fffffffffffffff", "infinity"),
+            (Type::UUID, "00112233445566778899aabbccddeeff", "00112233-4455-6677-8899-aabbccddeeff"),
+            (Type::INET, "02 20 00 04 0a000001", "10.0.0.1"),
+            (Type::CIDR, "02 20 01 04 0a000001", "10.0.0.1/32"),
+            (Type::JSONB, "01 7b7d", "{}"),
+            (Type::INT4_RANGE, "01", "empty"),
+            (Type::INT4_RANGE, "02 00000004 00000001 00000004 00000005", "[1,5)"),
+            (Type::TSTZ_RANGE, "12 00000008 0000000000000000", r#"["2000-01-01 00:00:00+00",)"#),
+        ];
+        for (of, digits, expected) in cases {
+            let raw = hex::decode(digits.replace(' ', "")).unwrap();
+            assert!(jdbc(&of).is_some(), "{of}");
+            assert_eq!(
+                Cell::from_sql(&of, &raw).unwrap(),
+                Cell::Text(expected.into())
+            );
+        }
+    }
+
+    #[test]
+    fn types_without_a_decoder_are_refused() {
+        for of in [Type::INTERVAL, Type::MONEY, Type::TIMETZ, Type::POINT_ARRAY] {
+            assert_eq!(jdbc(&of), None, "{of}");
+        }
+    }
+
+    #[test]
+    fn a_string_is_text_unless_it_has_a_hint() {
+        for (hint, expected) in [
+            (None, Type::TEXT),
+            (Some("DATE"), Type::DATE),
+            (Some("DECIMAL"), Type::NUMERIC),
+            (Some("JSON"), Type::JSONB),
+            (Some("TIME"), Type::TIME),
+            (Some("TIMESTAMP"), Type::TIMESTAMP),
+            (Some("UUID"), Type::UUID),
+        ] {
+            let given =
+                serde_json::json!({"name": "a", "value": {"stringValue": "1"}, "typeHint": hint});
+            let parameter: Parameter = serde_json::from_value(given).unwrap();
+            assert_eq!(type_of(&parameter), expected);
+            assert!(matches!(
+                parameter.value.encode_format(&expected),
+                Format::Text
+            ));
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! A session without an engine, and the rules for keeping sessions.
+
+use async_trait::async_trait;
+
+use super::*;
+use crate::directory::Writer;
+use crate::placeholders::Statement;
+use crate::records::Records;
+use crate::request::Parameter;
+
+/// The statements and steps that a session got.
+pub(crate) type Transcript = Arc<Mutex<Vec<String>>>;
+
+/// The statements `fail`, `deadlock` and `hang` give those errors.
+struct Scripted(Transcript);
+
+#[async_trait]
+impl Session for Scripted {
+    async fn run(&mut self, statement: &Statement, _: &[&Parameter]) -> Result<Records, Refusal> {
+        self.0.lock().unwrap().push(statement.text.clone());
+        match statement.text.as_str() {
+            "fail" => Err(Refusal::Database(String::new())),
+            "deadlock" => Err(Refusal::Ended(String::new())),
+            "hang" => Err(Refusal::Timeout),
+            _ => Ok(Records::default()),
+        }
+    }
+
+    async fn step(&mut self, step: Step) -> Result<(), Refusal> {
+        let word = match step {
+            Step::Begin => "begin",
+            Step::Commit => "commit",
+            Step::Rollback => "rollback",
+            Step::Ping => "ping",
+            Step::Reset => "reset",
+        };
+        self.0.lock().unwrap().push(word.into());
+        Ok(())
+    }
+
+    async fn abort(self: Box<Self>, _: &Login) -> Result<(), Refusal> {
+        self.0.lock().unwrap().push("abort".into());
+        Ok(())
+    }
+}
+
+/// The sessions have no free place, so they never connect.
+pub(crate) fn scripted() -> (Arc<Sessions>, Held, Transcript) {
+    let sessions = Sessions {
+        state: Mutex::default(),
+        places: Arc::new(Semaphore::new(0)),
+    };
+    let writer = Writer {
+        address: ([127, 0, 0, 1], 0).into(),
+        dialect: Dialect::Postgres,
+        authority: "".into(),
+    };
+    let transcript = Transcript::default();
+    let held = Held {
+        session: Box::new(Scripted(transcript.clone())),
+        login: Login {
+            writer,
+            user: "app".into(),
+            password: "fake".into(),
+            database: None,
+        },
+        opened: Instant::now(),
+        used: Instant::now(),
+        _place: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
+    };
+    (Arc::new(sessions), held, transcript)
+}
+
+fn request(cluster: &str, secret: &str) -> Request {
+    let body =
+        serde_json::json!({"resourceArn": cluster, "secretArn": secret, "transactionId": "t"});
+    serde_json::from_value(body).unwrap()
+}
+
+#[test]
+fn a_transaction_serves_only_its_cluster_and_secret_and_one_call_at_a_time() {
+    let (sessions, held, _) = scripted();
+    let own = request("c", "s");
+    sessions.suspend("t", &own, held);
+    for other in [request("c", "other"), request("other", "s")] {
+        assert_eq!(
+            sessions.resume(&other).err(),
+            Some(Refusal::NoTransaction("t".into()))
+        );
+    }
+    let _running = sessions.resume(&own).unwrap();
+    sessions.sweep();
+    assert!(matches!(sessions.resume(&own), Err(Refusal::Database(_))));
+}
+
+#[test]
+fn a_transaction_ends_after_three_idle_minutes_or_one_day() {
+    for (idle_s, open_s, lives) in [(160, 86_000, true), (180, 180, false), (0, 86_400, false)] {
+        let (sessions, mut held, _) = scripted();
+        held.used -= Duration::from_secs(idle_s);
+        held.opened -= Duration::from_secs(open_s);
+        let own = request("c", "s");
+        let transaction = Transaction {
+            owner: owner(&own),
+            held: Some(held),
+        };
+        sessions
+            .state()
+            .transactions
+            .insert("t".into(), transaction);
+        sessions.sweep();
+        assert_eq!(sessions.resume(&own).is_ok(), lives, "{idle_s} {open_s}");
+    }
+}
+
+#[tokio::test]
+async fn a_session_is_reused_after_a_reset_by_the_same_login_for_thirty_seconds() {
+    for (password, age_s, is_reused, steps) in [
+        ("fake", 0, true, &["reset", "ping"][..]),
+        ("wrong", 0, false, &["reset"]),
+        ("fake", 30, false, &[]),
+    ] {
+        let (sessions, mut held, transcript) = scripted();
+        held.opened -= Duration::from_secs(age_s);
+        let mut login = held.login.clone();
+        login.password = password.into();
+        sessions.release(held).await;
+        assert_eq!(sessions.open(login).await.is_ok(), is_reused);
+        assert_eq!(*transcript.lock().unwrap(), steps);
+    }
+}
