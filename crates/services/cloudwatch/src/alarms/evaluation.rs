@@ -79,16 +79,134 @@ async fn evaluate_one(
             .copied()
     };
     let periods: Vec<Option<f64>> = (1..=rule.periods()).map(point).collect();
-    // Tests stop experiments with alarms that have no data, so only data overrules a user.
-    let is_set = !alarm.is_measured && alarm.state != AlarmState::InsufficientData;
-    let stays = is_set
-        && (periods.iter().all(Option::is_none)
-            || UnixMillis::now().millis_since(alarm.state_at) < SET_FOR_MS);
-    if let Some((state, reason)) = rule
-        .decide(&periods)
-        .filter(|(state, _)| (*state != alarm.state || is_set) && !stays)
-    {
+    if let Some((state, reason)) = decide_state(alarm, &rule, &periods, UnixMillis::now()) {
         change_state(region, stored, state, &reason, true).await?;
     }
     Ok(end_s + step_s)
+}
+
+/// The state to write, with its reason; none if the record stays. `periods` are newest first.
+fn decide_state(
+    alarm: &Alarm,
+    rule: &Rule,
+    periods: &[Option<f64>],
+    now: UnixMillis,
+) -> Option<(AlarmState, String)> {
+    // Tests stop experiments with alarms that have no data, so only data overrules a user.
+    let is_set = !alarm.is_measured && alarm.state != AlarmState::InsufficientData;
+    let stays = is_set
+        && (periods.iter().all(Option::is_none) || now.millis_since(alarm.state_at) < SET_FOR_MS);
+    rule.decide(periods)
+        .filter(|(state, _)| (*state != alarm.state || is_set) && !stays)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Breaches above 10, in one period, unless `changes` says otherwise.
+    fn rule(changes: &Value) -> Result<Rule, Refusal> {
+        let mut settings = json!({
+            "Namespace": "Shop", "MetricName": "m", "Statistic": "Sum", "Period": 60,
+            "ComparisonOperator": "GreaterThanThreshold", "Threshold": 10, "EvaluationPeriods": 1,
+        });
+        for (name, value) in changes.as_object().unwrap() {
+            settings[name] = value.clone();
+        }
+        Ok(Rule::of(&settings)?.0)
+    }
+
+    fn state(changes: &Value, periods: &[Option<f64>]) -> &'static str {
+        let decided = rule(changes).unwrap().decide(periods);
+        decided.map_or("stays", |(state, _)| state.word())
+    }
+
+    #[test]
+    fn only_or_equal_operators_breach_at_the_threshold() {
+        for (operator, expected) in [
+            ("GreaterThanThreshold", ["OK", "OK", "ALARM"]),
+            ("GreaterThanOrEqualToThreshold", ["OK", "ALARM", "ALARM"]),
+            ("LessThanThreshold", ["ALARM", "OK", "OK"]),
+            ("LessThanOrEqualToThreshold", ["ALARM", "ALARM", "OK"]),
+        ] {
+            let changes = json!({"ComparisonOperator": operator});
+            assert_eq!(
+                [9.0, 10.0, 11.0].map(|it| state(&changes, &[Some(it)])),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn only_the_newest_datapoints_count_and_breaches_need_not_be_adjacent() {
+        for (needed, values, expected) in [
+            (Some(2), [11, 0, 11, 0, 0], "ALARM"),
+            (Some(2), [0, 0, 11, 11, 11], "OK"),
+            (None, [11, 11, 0, 11, 11], "OK"),
+            (None, [11, 11, 11, 0, 0], "ALARM"),
+        ] {
+            let changes = json!({"EvaluationPeriods": 3, "DatapointsToAlarm": needed});
+            assert_eq!(
+                state(&changes, &values.map(|it| Some(f64::from(it)))),
+                expected,
+                "{values:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_alarms_on_dynamodb_ignore_missing_data_by_default() {
+        let states =
+            ["AWS/DynamoDB", "AWS/RDS"].map(|it| state(&json!({"Namespace": it}), &[None; 3]));
+        assert_eq!(states, ["stays", "INSUFFICIENT_DATA"]);
+    }
+
+    #[test]
+    fn an_alarm_that_cannot_be_evaluated_says_why() {
+        let line = |id: &str| json!({"Id": id, "Expression": "TIME_SERIES(1)"});
+        assert!(rule(&json!({"Period": 86_400, "EvaluationPeriods": 7})).is_ok());
+        for (changes, words) in [
+            (json!({"Period": 86_400, "EvaluationPeriods": 8}), "week"),
+            (json!({"Period": 0}), "Period"),
+            (json!({"DatapointsToAlarm": 0}), "DatapointsToAlarm"),
+            (json!({"DatapointsToAlarm": 2}), "DatapointsToAlarm"),
+            (json!({"ThresholdMetricId": "band"}), "Anomaly"),
+            (json!({"Statistic": null}), "Statistic"),
+            (
+                json!({"MetricName": null, "Metrics": [line("a"), line("b")]}),
+                "Exactly one",
+            ),
+        ] {
+            let why = rule(&changes).unwrap_err().to_string();
+            assert!(why.contains(words), "{changes}: {why}");
+        }
+    }
+
+    #[test]
+    fn a_state_that_a_user_set_lasts_ten_seconds_and_until_there_is_data() {
+        let rule = rule(&json!({})).unwrap();
+        for (is_measured, value, now_ms, expected) in [
+            (false, Some(0.0), 9_999, None),
+            (false, Some(0.0), 10_000, Some(AlarmState::Ok)),
+            (false, None, 999_000, None),
+            (false, Some(11.0), 10_000, Some(AlarmState::Alarm)),
+            (true, Some(11.0), 10_000, None),
+            (true, Some(0.0), 1, Some(AlarmState::Ok)),
+            (true, None, 1, Some(AlarmState::InsufficientData)),
+        ] {
+            let alarm = Alarm {
+                settings: Value::Null,
+                tags: BTreeMap::new(),
+                configured_at: UnixMillis(0),
+                state: AlarmState::Alarm,
+                reason: String::new(),
+                state_at: UnixMillis(0),
+                is_measured,
+            };
+            let decided = decide_state(&alarm, &rule, &[value], UnixMillis(now_ms));
+            assert_eq!(decided.map(|it| it.0), expected, "{value:?} at {now_ms}");
+        }
+    }
 }

@@ -199,3 +199,6 @@ async fn attempt(region: &WatchRegion, stored: Stored<Notice>) -> Result<(), Cat
     })
     .await
 }
+
+#[cfg(test)]
+mod tests;

@@ -195,3 +195,52 @@ impl Datum {
         Ok(all)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::query::Statistic;
+
+    #[test]
+    fn each_form_of_a_datum_gives_its_statistics() {
+        let totals = json!({"SampleCount": 4, "Sum": 8, "Minimum": 1, "Maximum": 5});
+        #[rustfmt::skip]
+        let cases = [
+            (json!({"Value": 3}), Some([1.0, 3.0, 3.0, 3.0, 3.0])),
+            (json!({"Values": [1, 5]}), Some([2.0, 6.0, 3.0, 1.0, 5.0])),
+            (json!({"Values": [1, 5, 9], "Counts": [3, 1, 0]}), Some([4.0, 8.0, 2.0, 1.0, 5.0])),
+            (json!({"StatisticValues": totals}), Some([4.0, 8.0, 2.0, 1.0, 5.0])),
+            (json!({"Value": 3, "StatisticValues": totals}), None),
+            (json!({"Values": [1, 5], "Counts": [1]}), None),
+            (json!({"Values": vec![1; 151]}), None),
+            (json!({"Value": 1e200}), None),
+        ];
+        let statistics = ["SampleCount", "Sum", "Average", "Minimum", "Maximum"]
+            .map(|name| Statistic::parse(name).unwrap());
+        for (datum, expected) in cases {
+            let samples = Datum::deserialize(&datum).unwrap().summary().ok();
+            let found = samples.map(|samples| statistics.map(|it| it.of(&samples).unwrap()));
+            assert_eq!(found, expected, "{datum}");
+        }
+    }
+
+    #[test]
+    fn a_timestamp_lies_within_two_weeks_and_is_rounded_to_its_resolution() {
+        let now_s = UnixMillis::now().seconds() / 60 * 60;
+        for (at_s, resolution, expected) in [
+            (now_s + 59, 60, Some(now_s)),
+            (now_s + 59, 1, Some(now_s + 59)),
+            (now_s, 0, None),
+            (now_s - 13 * 86_400, 60, Some(now_s - 13 * 86_400)),
+            (now_s - 15 * 86_400, 60, None),
+            (now_s + 3 * 3_600, 60, None),
+        ] {
+            let datum = json!({"Timestamp": at_s, "StorageResolution": resolution});
+            assert_eq!(
+                Datum::deserialize(&datum).unwrap().period(60).ok(),
+                expected,
+                "{datum}"
+            );
+        }
+    }
+}

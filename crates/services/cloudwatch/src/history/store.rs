@@ -287,4 +287,36 @@ mod tests {
         assert!(store.write(point(7, 2)).unwrap().is_empty());
         assert_eq!(store.write(point("m", 2)).unwrap(), [metric("m")].into());
     }
+
+    /// The file has two buckets, the frame of newest points, and one appended frame.
+    /// It also fixes the stored form of the types of `quorate-metrics`.
+    #[test]
+    fn a_released_hour_file_gives_its_points_and_takes_more() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(
+            folder.path().join("2.v1"),
+            include_bytes!("../../fixtures/hour-1"),
+        )
+        .unwrap();
+        let store = Store::new(folder.path().into());
+        assert_eq!(store.newest("Shop", 0).unwrap(), point("m", 7_320));
+        let latency = Subject::new("AWS/RDS")
+            .with("Role", "READER")
+            .metric("ReadLatency");
+        assert_eq!(store.newest("AWS/", 0).unwrap().0[&latency].unit, "Seconds");
+        let found = store
+            .read(&[latency.clone()].into(), &(7_200..7_260))
+            .unwrap()
+            .unwrap();
+        let (slot, samples) = found.0[&latency].points.first_key_value().unwrap();
+        assert_eq!((slot.at_s, slot.writer), (7_200, 9));
+        // The samples were 1, 10 and 100.
+        assert_eq!(
+            [samples.count, samples.sum, samples.min, samples.max],
+            [3.0, 111.0, 1.0, 100.0]
+        );
+        assert!((9.9..=10.1).contains(&samples.percentile(50.0).unwrap()));
+        store.write(point("m", 7_380)).unwrap();
+        assert_eq!(times(&store), [7_200, 7_260, 7_320, 7_380]);
+    }
 }
