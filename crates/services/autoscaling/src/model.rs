@@ -237,3 +237,74 @@ pub fn scales_writes(view: &View, table: &str, index: Option<&str>) -> bool {
     Scalable::of_table(table, index, "Write")
         .is_ok_and(|of| view.entry(&key_of::<Target>(&of.id())).is_some())
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_released_target_keeps_its_form() {
+        let tracking = json!({"Tracking": {
+            "TargetValue": 50.0, "ScaleInCooldown": 90, "ScaleOutCooldown": 20, "DisableScaleIn": true,
+            "PredefinedMetricSpecification": {"PredefinedMetricType": "RDSReaderAverageCPUUtilization"},
+            "CustomizedMetricSpecification": null,
+        }});
+        let steps = |kind: &str, aggregation: &str| {
+            json!({"created_at": 2, "rule": {"Steps": {
+                "AdjustmentType": kind, "MinAdjustmentMagnitude": 2, "Cooldown": 60, "MetricAggregationType": aggregation,
+                "StepAdjustments": [{"MetricIntervalLowerBound": 0.0, "MetricIntervalUpperBound": 9.5, "ScalingAdjustment": 1}],
+            }}})
+        };
+        let policies = json!({
+            "a": {"created_at": 2, "rule": tracking}, "b": steps("ChangeInCapacity", "Average"),
+            "c": steps("PercentChangeInCapacity", "Minimum"), "d": steps("ExactCapacity", "Maximum"),
+        });
+        let schedule = json!({
+            "created_at": 3, "expression": "rate(1 day)", "zone": "Europe/Berlin", "start_s": 4, "end_s": 6,
+            "bounds": {"MinCapacity": 2, "MaxCapacity": 3}, "next_s": 5,
+        });
+        let statuses = [
+            "Pending",
+            "InProgress",
+            "Successful",
+            "Overridden",
+            "Unfulfilled",
+            "Failed",
+        ];
+        let activities = statuses.map(|status| {
+            json!({
+                "id": "00", "cause": "a", "from": 1, "to": 2, "started_at": 7, "changed_at": 8, "status": status, "message": "b",
+            })
+        });
+        let stored = json!({
+            "of": {"resource": "cluster:Shop", "dimension": "rds:cluster:ReadReplicaCount", "kind": "Readers"},
+            "id": "0d26db00", "created_at": 1, "min": 1, "max": 8, "has_new_bounds": true, "tags": {"team": "red"},
+            "suspended": ["DynamicScalingInSuspended", "DynamicScalingOutSuspended", "ScheduledScalingSuspended"],
+            "policies": policies, "schedules": {"daily": schedule}, "activities": activities, "copied_to": ["eu-west-1"],
+        });
+        assert_eq!((Target::TABLE, Target::VERSION), ("autoscaling/target", 1));
+        let target = Target::deserialize(&stored).unwrap();
+        assert!(target.id.starts_with(ID_PREFIX));
+        assert_eq!(json!(target), stored);
+    }
+
+    #[test]
+    fn released_targets_are_found_under_their_ids() {
+        #[rustfmt::skip]
+        let cases = [
+            ("dynamodb:table:ReadCapacityUnits", "table/A", "table/A", "Reads"),
+            ("dynamodb:index:WriteCapacityUnits", "table/A/index/B", "table/A/index/B", "Writes"),
+            ("rds:cluster:ReadReplicaCount", "cluster:A", "cluster:a", "Readers"),
+            ("elasticache:replication-group:Replicas", "replication-group/A", "replication-group/a", "Replicas"),
+            ("elasticache:replication-group:NodeGroups", "replication-group/A", "replication-group/a", "Shards"),
+        ];
+        for (dimension, resource, id, kind) in cases {
+            let (namespace, _) = dimension.split_once(':').unwrap();
+            let of = Scalable::new(namespace, resource, dimension).unwrap();
+            assert_eq!(of.id(), format!("{dimension}/{id}"));
+            assert_eq!(json!(of.kind), kind);
+        }
+    }
+}

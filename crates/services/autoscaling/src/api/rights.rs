@@ -88,3 +88,51 @@ impl Request<'_> {
         .with_unknown_keys()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scaling_needs_the_permission_to_scale_by_hand() {
+        let region = crate::ScalingRegion {
+            name: "us-east-1".parse().unwrap(),
+            account: Default::default(),
+            catalog: quorate_control::Catalog::in_memory(),
+            apis: Vec::new(),
+            minute_s: 60,
+            metrics_delay_s: 0,
+        };
+        #[rustfmt::skip]
+        let cases = [
+            ("dynamodb", "index:ReadCapacityUnits", "table/A/index/b", "UpdateTable", "table/A"),
+            ("rds", "cluster:ReadReplicaCount", "cluster:A", "CreateDBInstance", "cluster:a"),
+            ("elasticache", "replication-group:Replicas", "replication-group/A", "IncreaseReplicaCount", "replicationgroup:a"),
+        ];
+        for (service, dimension, id, action, resource) in cases {
+            let body = serde_json::json!({
+                "ServiceNamespace": service, "ResourceId": id, "ScalableDimension": format!("{service}:{dimension}"),
+            });
+            let request = Request {
+                region: &region,
+                body,
+            };
+            for operation in [
+                "RegisterScalableTarget",
+                "PutScalingPolicy",
+                "PutScheduledAction",
+            ] {
+                let needs = request.needs(operation).unwrap();
+                assert_eq!(
+                    needs[0].action,
+                    format!("application-autoscaling:{operation}")
+                );
+                assert_eq!(needs[1].action, format!("{service}:{action}"));
+                assert_eq!(
+                    needs[1].resource,
+                    format!("arn:aws:{service}:us-east-1:123456789012:{resource}")
+                );
+            }
+        }
+    }
+}
