@@ -184,3 +184,6 @@ pub(crate) fn choose_histories(
     }
     Ok(chosen.into_values().collect())
 }
+
+#[cfg(test)]
+pub(crate) mod tests;

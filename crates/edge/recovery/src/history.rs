@@ -83,3 +83,39 @@ pub async fn adopt(catalog: &Catalog) -> Result<(), CatalogError> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::copy::tests::history;
+
+    /// Stored copies depend on it. SHA-256 of `abc` is the first example of FIPS 180.
+    #[test]
+    fn the_first_history_is_named_by_the_root_certificate_and_owns_unmarked_objects() {
+        let first = History::first("abc");
+        assert_eq!(first.id, 0xba78_16bf);
+        assert_eq!(first.owns, [None, Some(first.id)].into());
+    }
+
+    #[tokio::test]
+    async fn a_fork_owns_older_objects_only_if_their_history_is_over_or_adopted() {
+        for (is_over, owned) in [(false, &[][..]), (true, &[None, Some(42)])] {
+            let mut draft = Draft::default();
+            history(42, 9).fork(&mut draft, is_over).unwrap();
+            let mut next: History = draft.read(History::ID).unwrap().unwrap();
+            assert!(next.borrows() && next.owns.remove(&Some(next.id)));
+            assert_eq!(Vec::from_iter(next.owns), owned);
+            let catalog = Catalog::in_memory();
+            catalog
+                .commit(draft.changes_since(&Draft::default()))
+                .await
+                .unwrap();
+            adopt(&catalog).await.unwrap();
+            let adopted = catalog.read::<History>(History::ID).await.unwrap().unwrap();
+            assert_eq!(
+                adopted.record.owns,
+                [None, Some(7), Some(42), Some(next.id)].into()
+            );
+        }
+    }
+}

@@ -281,3 +281,49 @@ pub async fn await_nodes(catalog: Catalog) {
         tokio::time::sleep(CHECK_EVERY).await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::copy::tests::{NAME, RELEASED, archive_with, history};
+
+    fn keeper(archive: &Archive, first: History) -> Keeper {
+        Keeper {
+            region: "us-east-1".parse().unwrap(),
+            first,
+            catalog: Catalog::in_memory(),
+            voter: None,
+            archive: archive.clone(),
+            state: Mutex::default(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_history_is_not_confirmed_while_its_newest_copy_is_another_regions() {
+        // The archive has copy 9, with the token 99.
+        for (noted, token, is_own) in [(9, 99, true), (10, 1, true), (9, 1, false), (8, 99, false)]
+        {
+            let (_folder, archive) = archive_with(RELEASED).await;
+            let mut own = history(42, noted);
+            own.token = token;
+            let keeper = keeper(&archive, own);
+            assert_eq!(keeper.step().await.is_ok(), is_own, "{noted} {token}");
+            assert_eq!(keeper.state.lock().await.confirmed, is_own.then_some(42));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_copy_that_was_noted_and_never_stored_keeps_its_number() {
+        for noted in [9, 10] {
+            let (_folder, archive) = archive_with(RELEASED).await;
+            let keeper = keeper(&archive, history(42, noted));
+            keeper
+                .store(None, Some(&NAME.parse().unwrap()))
+                .await
+                .unwrap();
+            let seen = keeper.seen().unwrap();
+            let copies = CatalogCopy::newest(&archive).await.unwrap();
+            assert_eq!((seen.copy, seen.token), (10, copies[0].token));
+        }
+    }
+}

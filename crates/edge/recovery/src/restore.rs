@@ -296,3 +296,68 @@ impl Plan {
         )?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::copy::tests::{RELEASED, archive_with, fake_key};
+
+    /// Plans the restore of the released copy, into a data folder that has one file with key 1 in it.
+    async fn plan(key: u8, zones: &[char], file: &str) -> anyhow::Result<Vec<Plan>> {
+        let (folder, archive) = archive_with(RELEASED).await;
+        std::fs::write(folder.path().join(file), fake_key(1).reveal())?;
+        let node = |zone| format!("us-east-1{zone}-1=127.0.0.1:0");
+        let options = RestoreOptions {
+            key: fake_key(key),
+            root_keys: RootKeys::default(),
+            histories: Vec::new(),
+            nodes: zones.iter().map(node).collect(),
+            despite_damage: false,
+        };
+        plan_all(
+            &Layout::new(Some(folder.path().into()))?,
+            &archive,
+            &options,
+        )
+        .await
+    }
+
+    #[tokio::test]
+    async fn a_restore_shuts_the_former_nodes_out_and_owns_none_of_their_objects() {
+        let plans = plan(1, &['a', 'b', 'c'], "archive.key").await.unwrap();
+        let catalog = &plans[0].catalog;
+        let history: History = catalog.read(History::ID).unwrap().unwrap();
+        assert_eq!(history.owns, [Some(history.id)].into());
+        let directory: Directory = catalog.read(DIRECTORY_ID).unwrap().unwrap();
+        let awaited: AwaitedNodes = catalog.read(AwaitedNodes::ID).unwrap().unwrap();
+        assert_eq!(awaited.0.len(), 3);
+        for node in awaited.0 {
+            let generations = directory.generations(&PeerRole::Node(node).certificate_name());
+            assert!(generations.accepted > 0 && generations.issued == generations.accepted);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_restore_needs_its_key_its_zones_and_an_empty_folder() {
+        for (key, zones, file, words) in [
+            (2, &['a', 'b', 'c'][..], "up.lock", "opens no region"),
+            (2, &['a', 'b', 'c'], "archive.key", "another key"),
+            (1, &['a', 'b', 'c'], "regions", "not empty"),
+            (1, &['a', 'b'], "up.lock", "three former zones"),
+            (1, &['a', 'b', 'd'], "up.lock", "three former zones"),
+        ] {
+            let why = plan(key, zones, file).await.err().unwrap();
+            assert!(why.to_string().contains(words), "{why}");
+        }
+    }
+
+    #[test]
+    fn a_released_note_of_an_unfinished_restore_names_its_services() {
+        let resources = ["instance", "cluster", "table", "cache"]
+            .map(|kind| serde_json::json!({"kind": kind, "id": "a", "as_of": 1, "source": "log"}));
+        let stored = serde_json::json!({"region": "us-east-1", "as_of": 2, "is_local": true, "resources": resources});
+        let note = Restoration::deserialize(&stored).unwrap();
+        assert!(note.resources.iter().all(|it| it.service().is_some()));
+        assert_eq!(serde_json::json!(note), stored);
+    }
+}

@@ -193,3 +193,30 @@ async fn seal_backup(
     }
     Ok(were_sealed)
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_base::UnixMillis;
+    use quorate_control::Archived;
+
+    use super::*;
+
+    #[test]
+    fn a_released_mark_does_not_cover_a_later_snapshot_of_the_same_name() {
+        assert_eq!(
+            (SealedBackups::TABLE, SealedBackups::VERSION),
+            ("region/sealed-backups", 1)
+        );
+        let marks: SealedBackups = serde_json::from_str(r#"["instance/nightly/5"]"#).unwrap();
+        for (at, is_marked) in [(5, true), (6, false)] {
+            let backup =
+                Archived::snapshot("nightly", "a", UnixMillis(at), Default::default(), true);
+            let listed = Listed {
+                kind: "instance",
+                backup,
+                service: SERVICES[0],
+            };
+            assert_eq!(marks.0.contains(&identity_of(&listed)), is_marked);
+        }
+    }
+}
