@@ -245,4 +245,36 @@ mod tests {
                 .contains(&format!(r#""count":"{dropped}""#))
         );
     }
+
+    #[tokio::test]
+    async fn released_records_are_found_by_their_attributes() {
+        let event = r#"{"eventName":"DeleteTable",
+            "userIdentity":{"accessKeyId":"AKIAFAKE","arn":"arn:aws:iam::123456789012:user/app"},
+            "resources":[{"ARN":"arn:aws:dynamodb:us-east-1:123456789012:table/orders"}]}"#;
+        assert_eq!((Kept::TABLE, Kept::VERSION), ("cloudtrail/event", 1));
+        let catalog = Catalog::in_memory();
+        for class in ["Change", "Refusal", "Unauthenticated", "Bulk"] {
+            // In the year 2200, because a lookup leaves out records that are older than 90 days.
+            let stored =
+                serde_json::json!({"at": 7_260_000_000_000_u64, "class": class, "json": event});
+            let kept = Kept::deserialize(&stored).unwrap();
+            assert_eq!(serde_json::json!(kept), stored);
+            catalog.commit(Txn::new().put(class, &kept)).await.unwrap();
+        }
+        for (name, value, count) in [
+            ("EventName", "DeleteTable", 4),
+            ("AccessKeyId", "AKIAFAKE", 4),
+            ("ResourceName", "orders", 4),
+            ("ResourceType", "AWS::DynamoDB::Table", 4),
+            ("Username", "app", 4),
+            ("Username", "other", 0),
+        ] {
+            let lookup = crate::Lookup {
+                attributes: vec![(name.into(), value.into())],
+                limit: 9,
+                ..Default::default()
+            };
+            assert_eq!(lookup.find(&catalog).await.unwrap().len(), count, "{name}");
+        }
+    }
 }
