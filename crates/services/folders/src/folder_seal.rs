@@ -185,10 +185,43 @@ fn derive(secret: &str, name: &str) -> FolderKey {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+
     /// Stored folders depend on it. The figures are those of test case 2 in RFC 4231.
     #[test]
     fn a_key_is_the_hmac_of_the_name() {
         let key = super::derive("Jefe", "what do ya want for nothing?");
         assert_eq!(hex::encode(&key[..8]), "164b7a7bfcf819e2");
+    }
+
+    /// A catalog in memory never waits.
+    fn at_once<T>(work: impl Future<Output = Result<T, CatalogError>>) {
+        let polled = pin!(work).poll(&mut Context::from_waker(Waker::noop()));
+        assert!(matches!(polled, Poll::Ready(Ok(_))));
+    }
+
+    #[test]
+    fn a_released_folder_gets_its_key_wherever_the_data_folder_lies() {
+        let catalog = Catalog::in_memory();
+        at_once(RegionSecret::agree(
+            &catalog,
+            "folders",
+            "fake-secret".into(),
+        ));
+        let lease = Lease::new(Default::default());
+        let node = "us-east-1a-1".parse().unwrap();
+        for folder in ["data/instances/db-FAKE", "moved/here/instances/db-FAKE"] {
+            let mut seal = FolderSeal::new(&catalog, &lease, &node, Path::new(folder));
+            at_once(seal.fetch_key());
+            // HMAC-SHA-512 of `us-east-1a-1/instances/db-FAKE`.
+            assert_eq!(
+                hex::encode(seal.key.take().unwrap()),
+                "77179718185673367c05b8a90afaa0ec97016c6b3187302cddb819a6aa6b2b06\
+                 dcb70ddd711a43b1465bf9b5c05ef7751d39ef865ae3f12277b4afce148f247b"
+            );
+        }
     }
 }
