@@ -2,16 +2,14 @@
 
 import datetime
 import os
-import re
 import signal
 import subprocess
-from pathlib import Path
 
 import botocore.auth
 import pytest
 from botocore.exceptions import WaiterError
 
-from harness import namespaces, processes
+from harness import processes
 from harness.aws import Rds
 from harness.clocks import clock_ahead, far_hour
 from harness.poll import Late
@@ -19,27 +17,12 @@ from harness.region import BINARY, Region
 
 KEEP = bool(os.environ.get("QUORATE_KEEP"))
 _open = []
-_LINES = Path(__file__).with_name("long.txt").read_text().splitlines()
-LONG = re.compile("|".join(line for line in _LINES if line and not line.startswith("#")))
 
 
-# Last, as the plugin that tries tests twice connects to pytest's first process in the old network.
-@pytest.hookimpl(trylast=True)
 def pytest_configure(config):
     if not BINARY.exists():
         pytest.exit(f"there is no program at {BINARY}: run `make build`, or set QUORATE_BIN", returncode=2)
-    if hasattr(config, "workerinput"):
-        namespaces.enter_own()
     signal.signal(signal.SIGTERM, lambda *_: pytest.exit("told to end", returncode=3))
-
-
-def pytest_collection_modifyitems(items):
-    """Files are played beside each other, but for Aurora's, of which one takes a processor: those come first, one by one."""
-    for item in items:
-        name = item.path.stem
-        item.add_marker(pytest.mark.xdist_group("aurora" if name.startswith("test_aurora") else name))
-        if LONG.match(f"{item.path.name}::{item.name}"):
-            item.add_marker(pytest.mark.long)
 
 
 class SlowSetup(Exception):

@@ -6,6 +6,8 @@ from harness.access import User, allow, arn, denied, deny, limited, policy
 from harness.aws import client, error_of
 from harness.dynamodb import keys, make_table
 
+pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+
 ORDERS = arn("dynamodb", "table/orders")
 KEY = {"pk": {"S": "one"}}
 
@@ -67,6 +69,7 @@ def test_a_read_only_key_for_one_service_does_no_more(region):
     denied(made("rds").describe_db_instances)
 
 
+@pytest.mark.always("docs/security.md names it")
 def test_leading_keys_hold_on_every_way(region, admin):
     own = {"ForAllValues:StringEquals": {"dynamodb:LeadingKeys": ["${aws:username}"]}}
     user = User(

@@ -20,7 +20,11 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 from harness.restores import moment
 
-pytestmark = pytest.mark.timeout(420)
+pytestmark = [
+    pytest.mark.timeout(420),
+    pytest.mark.rotates(1, "runs several regions"),
+    pytest.mark.takes_turns("site", "engine", "kind"),
+]
 each_engine = pytest.mark.parametrize("engine", ["postgres", "mariadb"])
 each_cluster = pytest.mark.parametrize("kind", [Clusters, MysqlClusters], ids=lambda kind: kind.NAME)
 
@@ -84,6 +88,7 @@ def site(make_region, request):
     site.region.close()
 
 
+@pytest.mark.always("README: replicas in other regions", only="postgres-18")
 def test_a_replica_follows_failovers_and_cut_links_and_outlives_the_sources_region(site):
     both, us, eu = site.region, site.rds, Rds(site.region, EU)
     source, arn = shop(us, site.engine.name, MultiAZ=True, EngineVersion=site.version)

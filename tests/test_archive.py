@@ -9,6 +9,8 @@ from harness import packages
 from harness.packages import run
 from harness.region import BINARY
 
+pytestmark = pytest.mark.rotates(1, "builds and installs a package")
+
 
 @pytest.fixture(scope="module")
 def archive(tmp_path_factory):

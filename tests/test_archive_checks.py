@@ -10,6 +10,8 @@ from harness.bucket import ROLE_TOKEN, Bucket
 from harness.dynamodb import dynamodb, eventually, make_table, put, wait_gone
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+
 WITHIN_S = 60
 
 

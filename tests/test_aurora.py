@@ -13,7 +13,10 @@ from harness.poll import until
 
 NAME = "books"
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "plays further failovers"),
+]
 
 
 @pytest.fixture(scope="module")
@@ -38,6 +41,7 @@ def ledger(clusters, books, whole):
         yield ledger
 
 
+@pytest.mark.always("README: Aurora's readers")
 def test_the_endpoints_lead_to_the_writer_and_to_the_reader(clusters, books):
     assert books.one("select pg_is_in_recovery()") is False
     reader = clusters.database(NAME, reader=True)
@@ -54,6 +58,7 @@ def test_torn_pages_cannot_be_seen_so_pages_are_not_logged_whole(books):
     assert books.one("show data_checksums") == "on"
 
 
+@pytest.mark.always("README: Aurora loses no acknowledged write")
 def test_killing_the_writers_zone_loses_nothing(region, clusters, books, ledger):
     writer = clusters.writer(NAME)
     other = clusters.readers(NAME)[0]

@@ -15,7 +15,10 @@ BACK_S = 120
 # Of each of six copies.
 BULK_BYTES = 24 << 20
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+]
 
 
 @pytest.fixture(scope="module")
@@ -57,6 +60,7 @@ def rows(database):
     return database.ask("select count(*), sum(hashtext(text)::bigint) from bulk")[0]
 
 
+@pytest.mark.always("README: clones")
 def test_a_clone_has_all_that_was_acknowledged_and_goes_its_own_way(clusters, source):
     with Ledger(source) as ledger:
         ledger.wait_for_more(50)

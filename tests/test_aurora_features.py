@@ -17,7 +17,10 @@ FAMILY = "aurora-postgresql15"
 SLOT = "changes"
 CHANGES = "select data from pg_logical_slot_peek_changes('changes', null, null) where data like 'table %'"
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+]
 
 
 

@@ -18,7 +18,11 @@ MAKE = {
     ],
 }
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+    pytest.mark.takes_turns("kind"),
+]
 
 
 def comes_in(api, database):

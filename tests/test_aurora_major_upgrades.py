@@ -16,7 +16,10 @@ from harness.region import OUTSIDE_TMP
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 UPGRADED_S = 150
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "upgrades running engines"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -14,7 +14,11 @@ from harness.poll import until
 
 NAME = "pages"
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.takes_turns("clusters"),
+]
 
 
 @pytest.fixture(scope="module", params=[MysqlClusters, OwnMysqlClusters], ids=lambda kind: kind.NAME)
@@ -45,6 +49,7 @@ def ledger(clusters, pages, whole):
         yield ledger
 
 
+@pytest.mark.always("README: Aurora runs the same engines", only="mariadb")
 def test_rows_go_in_at_the_writer_and_come_out_at_the_reader(clusters, pages):
     described = clusters.describe(NAME)
     assert described["Engine"] == "aurora-mysql"

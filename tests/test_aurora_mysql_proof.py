@@ -12,7 +12,11 @@ from harness.rounds import ROUND_S, Mysql, Rounds, rounds, seed, wait_healthy
 NAME = "rows"
 ROUNDS = rounds(short=2)
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "plays rounds of faults"),
+    pytest.mark.takes_turns("kind"),
+]
 
 
 @pytest.mark.parametrize("kind", [MysqlClusters, OwnMysqlClusters], ids=lambda kind: kind.NAME)

@@ -54,7 +54,11 @@ QUESTIONS = [
 MEMBERS = """select server_id, session_id = 'MASTER_SESSION_ID' from information_schema.replica_host_status
 where time_to_sec(timediff(now(), last_update_timestamp)) <= 300"""
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+    pytest.mark.takes_turns("clusters"),
+]
 
 
 def make_group(api, name, **values):

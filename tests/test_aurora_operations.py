@@ -14,7 +14,10 @@ from harness.poll import until
 NAME = "shelf"
 INSTANCES = (f"{NAME}-1", f"{NAME}-2")
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,10 @@ NAME = "books"
 WITHIN_S = 120
 ROWS = 24
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "waits for backups and restores"),
+]
 
 
 @pytest.fixture(scope="module")
@@ -87,6 +90,7 @@ def now(database):
     return utc(database.one("select clock_timestamp()::text || ':00'"))
 
 
+@pytest.mark.always("README: continuous backup")
 def test_a_cluster_has_its_first_automated_snapshot_soon_after_its_creation(clusters, books):
     def there():
         found = automated(clusters)
@@ -104,6 +108,7 @@ def test_a_cluster_has_its_first_automated_snapshot_soon_after_its_creation(clus
     assert code == "InvalidDBClusterSnapshotStateFault"
 
 
+@pytest.mark.always("README: continuous backup")
 def test_a_dropped_table_comes_back_as_it_was_the_second_before(region, clusters, books):
     wait_restorable(clusters, datetime.datetime(2000, 1, 1, tzinfo=datetime.timezone.utc))
     books.ask("create table kept (id int primary key, at timestamptz default clock_timestamp())")

@@ -14,7 +14,10 @@ WITHIN_S = 120
 # A moment's state is of the half second before it; tests run on slow machines.
 BEFORE_S = 1.0
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "needs much data or load"),
+]
 
 
 @pytest.fixture(scope="module")

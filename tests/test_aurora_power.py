@@ -20,9 +20,13 @@ NAME = "dark"
 ROUNDS = rounds(short=2)
 ROWS, ROW_BYTES = 16, 400_000
 
-pytestmark = pytest.mark.skipif(
-    not (os.path.exists("/dev/fuse") and disks.has_loop_devices()), reason="needs root, /dev/fuse and a loop device"
-)
+pytestmark = [
+    pytest.mark.skipif(
+        not (os.path.exists("/dev/fuse") and disks.has_loop_devices()), reason="needs root, /dev/fuse and a loop device"
+    ),
+    pytest.mark.rotates(1, "plays rounds of faults"),
+    pytest.mark.takes_turns("kind"),
+]
 
 
 @pytest.fixture

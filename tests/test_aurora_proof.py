@@ -28,7 +28,10 @@ ROW_BYTES = 6_000
 LOADED_S = 240
 GROUPS = 2
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(2, "plays rounds of faults"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -42,7 +42,11 @@ DIGEST = "select " + " || ".join(
     f"(select concat(count(*), ' ', sum(hashtext({table}::text)), ' ') from {table})" for table in TABLES
 )
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.takes_turns("clusters"),
+]
 
 
 @pytest.fixture(scope="module", params=["host", "newest"])

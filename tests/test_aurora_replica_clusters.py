@@ -13,7 +13,11 @@ SOURCE, REPLICA = "origin", "replica"
 ROWS = "select count(*) from kept"
 BACK_S = 120
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.takes_turns("clusters"),
+]
 
 
 @pytest.fixture(scope="module", params=[Clusters, MysqlClusters, OwnMysqlClusters], ids=lambda kind: kind.NAME)
@@ -99,6 +103,7 @@ def test_a_replica_cluster_says_that_its_source_is_stopped_and_goes_on_with_it(c
     until(lambda: not detail(), BACK_S, "nothing is the matter any more")
 
 
+@pytest.mark.always("README: replica clusters", only="postgresql")
 def test_a_promoted_replica_cluster_takes_writes_and_stands_alone(clusters, source, replica):
     writer, reader = replica
     with pytest.raises(clusters.api.exceptions.InvalidDBClusterStateFault, match="replication source of replica"):

@@ -15,7 +15,12 @@ from harness.mysql import MysqlClusters, OwnMysqlClusters
 from harness.poll import holds, until
 from harness.watch import Watch
 
-pytestmark = [pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"), pytest.mark.timeout(600)]
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"),
+    pytest.mark.timeout(600),
+    pytest.mark.rotates(1, "waits for metrics over time"),
+    pytest.mark.takes_turns("clusters"),
+]
 
 SERVERLESS = {"DBInstanceClass": "db.serverless"}
 CAPACITY = "ServerlessDatabaseCapacity"

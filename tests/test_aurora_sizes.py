@@ -15,7 +15,10 @@ OVERLAY_BYTES = 32 << 20
 EVEN_GROUPS = 64
 DIGEST = "select sum(hashtext(body)) from wide"
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "needs much data or load"),
+]
 
 
 @pytest.mark.timeout(600)

@@ -18,7 +18,10 @@ NAME = "books"
 BULK_ROWS = 60_000
 TAKEN_S = 120
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse"),
+    pytest.mark.rotates(1, "waits for backups and restores"),
+]
 
 
 @pytest.fixture(scope="module")

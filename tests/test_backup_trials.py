@@ -7,6 +7,8 @@ from harness.files import files_below
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+
 DATABASES = {"postgres": Database, "mysql": MysqlDatabase}
 WITHIN_S = 90
 
@@ -28,6 +30,7 @@ def is_stored_data(path):
 
 
 @pytest.mark.parametrize("engine", DATABASES)
+@pytest.mark.always("README: backups are tried each day", only="postgres")
 def test_backups_are_tried_and_a_damaged_one_is_told_of(region, rds, engine):
     database = DATABASES[engine](region, rds.create(engine, Engine=engine))
     database.ask("create table kept (n int primary key, t varchar(40))")

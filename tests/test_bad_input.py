@@ -3,6 +3,8 @@
 import pytest
 from harness.aws import error_of
 
+pytestmark = pytest.mark.always("takes seconds")
+
 
 @pytest.fixture(scope="module", autouse=True)
 def nothing_made(region, rds):

@@ -11,6 +11,11 @@ from harness.caches import Caches, memcached, primary_of, reader_of
 from harness.poll import until
 from harness.region import ROOT
 
+pytestmark = [
+    pytest.mark.rotates(2, "needs an application built"),
+    pytest.mark.needs("applications"),
+]
+
 BUILD_S = 900
 RUN_S = 120
 PACKAGE = ROOT / "examples" / "caches"

@@ -8,6 +8,8 @@ import redis
 from harness.caches import TOKEN, CacheLedger, Caches, connect, primary_of, reader_of
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "plays further failovers")
+
 
 @pytest.fixture(scope="module")
 def region(make_region):
@@ -101,6 +103,7 @@ def all_nodes_alive(region):
 
 
 @pytest.mark.parametrize("fault", ["kill", "pause"])
+@pytest.mark.always("README: Redis loses no write that WAIT confirmed")
 def test_a_zone_that_goes_loses_no_write_that_a_replica_had(region, caches, orders, whole, fault):
     zone = caches.primary_zone("orders")
     with CacheLedger(primary_of(orders)) as ledger:

@@ -12,6 +12,8 @@ from harness.aws import command_line, error_of
 from harness.caches import NODE_TYPE, CacheLedger, Caches, connect, primary_of
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(2, "details of caches, beyond the main path")
+
 PASSWORDS = ["a-password-of-16-letters"]
 
 

@@ -14,6 +14,8 @@ from harness.aws import error_of
 from harness.caches import TOKEN, Caches, connect, primary_of
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of caches, beyond the main path")
+
 
 @pytest.fixture(scope="module")
 def caches(make_region):

@@ -37,7 +37,11 @@ SCRIPT = "#!lua flags=no-writes\nreturn redis.call('GET', KEYS[1])"
 TOMORROW = int(time.time()) + 86_400
 ENTRIES = {f"key:{n}": [f"value {n}", TOMORROW + n] for n in range(60)}
 
-pytestmark = pytest.mark.timeout(720)
+pytestmark = [
+    pytest.mark.timeout(720),
+    pytest.mark.rotates(1, "repeats its cases on each engine"),
+    pytest.mark.takes_turns("upgrade"),
+]
 
 
 @pytest.fixture(scope="module", params=UPGRADES)

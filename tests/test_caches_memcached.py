@@ -8,6 +8,8 @@ from pymemcache.client.hash import HashClient
 from harness.caches import Caches, memcached
 from harness.poll import until
 
+pytestmark = pytest.mark.always("README: Memcached with auto discovery")
+
 
 @pytest.fixture(scope="module")
 def caches(region):

@@ -8,6 +8,8 @@ from harness.aws import error_of
 from harness.caches import Caches, connect, primary_of
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of caches, beyond the main path")
+
 OLD, NEW = "old-password-0123456", "new-password-0123456"
 # Each engine refuses some of these rules in an ACL file.
 AWKWARD = "on ~* ~app:(x) &news +@read +client|setinfo +client|capa -hexpire -waitaof +cluster|slot-stats (~b &c +get)"
@@ -43,6 +45,7 @@ def primaries(caches, name):
 
 
 @pytest.mark.parametrize(("engine", "version"), [("redis", "7.1"), ("redis", "8.0"), ("valkey", "7.2")])
+@pytest.mark.always("README: Valkey in cluster mode, with users and TLS", only="valkey-7.2")
 def test_a_cluster_with_tls_and_users_follows_their_changes(caches, engine, version):
     api, name = caches.api, f"{engine}{version[0]}"
     users = {"default": "off -@all", "app": "on ~* +@all", "odd": AWKWARD}

@@ -13,6 +13,8 @@ from harness.caches import Caches, connect, primary_of
 from harness.files import files_below
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+
 TAKEN_S = 90
 KEYS = 2_000
 # Enough for a save to take a while.
@@ -139,6 +141,7 @@ def test_a_copy_outlives_its_source_and_both_leave_the_archive(region, caches):
     assert len(objects(region)) == before - 1
 
 
+@pytest.mark.always("README: snapshots of caches")
 def test_a_lone_node_is_restored_from_its_snapshot(caches):
     node = {"Engine": "redis", "CacheNodeType": "cache.t3.micro", "NumCacheNodes": 1}
     caches.api.create_cache_cluster(CacheClusterId="lone", **node)

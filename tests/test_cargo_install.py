@@ -6,7 +6,12 @@ import subprocess
 
 import pytest
 
-from harness.region import ROOT
+from harness.region import ROOT, TARGET
+
+pytestmark = [
+    pytest.mark.rotates(2, "builds a release"),
+    pytest.mark.alone,
+]
 
 
 @pytest.mark.timeout(3_600)
@@ -14,7 +19,7 @@ def test_the_readmes_cargo_install_gives_a_program_that_runs_a_region(make_regio
     region = make_region()
     (command,) = re.findall(r"cargo install [^`#\n]*", (ROOT / "README.md").read_text())
     words = [ROOT.as_uri() if word == "URL" else word for word in shlex.split(command)]
-    into = ["--root", region.folder, "--target-dir", ROOT / "target" / "installed"]
+    into = ["--root", region.folder, "--target-dir", TARGET / "installed"]
     subprocess.run([*words, *into], cwd=region.folder, check=True)
     region.binary = region.folder / "bin" / "quorate"
     region.start()

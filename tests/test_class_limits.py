@@ -11,6 +11,8 @@ import pytest
 from harness.aws import Rds
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "starts regions with settings of their own")
+
 
 @pytest.fixture
 def group():

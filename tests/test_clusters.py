@@ -9,9 +9,12 @@ from harness.poll import until
 
 CLUSTER = {"Engine": "aurora-postgresql", "MasterUsername": "app", "MasterUserPassword": PASSWORD}
 
-pytestmark = pytest.mark.skipif(
-    not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="volumes are mounted with /dev/fuse"
-)
+pytestmark = [
+    pytest.mark.skipif(
+        not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="volumes are mounted with /dev/fuse"
+    ),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+]
 
 
 def wait(rds, waiter, identifier):

@@ -15,7 +15,10 @@ from harness.aws import Rds
 from harness.caches import Caches
 from harness.database import Database
 
-pytestmark = pytest.mark.skipif(not faults.is_root(), reason="needs root, to run as somebody else")
+pytestmark = [
+    pytest.mark.skipif(not faults.is_root(), reason="needs root, to run as somebody else"),
+    pytest.mark.rotates(1, "details of security, beyond the main path"),
+]
 
 ACCOUNTS, MOUNTS = "an account for each resource", "mount namespaces"
 # The version of Landlock, by landlock_create_ruleset(2).
@@ -79,6 +82,7 @@ def of_neighbour(region):
     }
 
 
+@pytest.mark.always("docs/security.md names it")
 def test_a_plain_program_in_an_engines_place_reaches_only_its_own(region, host, tmp_path):
     pid, plan = of_neighbour(region)
     if host == "root":

@@ -16,6 +16,8 @@ from harness.console import MARKUP, create, delete, go, panel, press, submit, ta
 from harness.items import make_table
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "drives a browser")
+
 EAST, WEST = "us-east-1", "eu-west-1"
 
 
@@ -48,6 +50,7 @@ def arrow(within, text):
     return within.get_by_role("img", name=re.compile(text))
 
 
+@pytest.mark.always("README: the console")
 def test_an_instance_is_created_and_its_failover_is_seen(page, region):
     create(page, "RDS: DB instance", "orders")
     orders = card(page, "orders")

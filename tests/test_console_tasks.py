@@ -36,7 +36,10 @@ KINDS = [
     "ElastiCache: serverless",
 ]
 needs_fuse = pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="needs /dev/fuse")
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [
+    pytest.mark.timeout(600),
+    pytest.mark.rotates(1, "drives a browser"),
+]
 
 
 @pytest.fixture(scope="module")

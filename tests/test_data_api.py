@@ -13,7 +13,10 @@ from harness.aws import MASTER, PASSWORD, client, error_of
 from harness.mysql import MysqlClusters, OwnMysqlClusters
 from harness.poll import until
 
-pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse")
+pytestmark = [
+    pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse"),
+    pytest.mark.rotates(1, "details of clusters, beyond the main path"),
+]
 
 KINDS = {bool: "booleanValue", int: "longValue", float: "doubleValue", str: "stringValue", bytes: "blobValue"}
 

@@ -20,6 +20,8 @@ from harness.poll import until
 from harness.restores import moment
 from harness.streams import StreamReader, stream_of
 
+pytestmark = pytest.mark.rotates(1, "loses and recovers whole regions")
+
 
 @pytest.fixture
 def site(make_region):

@@ -15,6 +15,8 @@ from harness.dynamodb import dynamodb, items_of, make_table, put, set_recovery
 from harness.files import files_below
 from harness.poll import holds, until
 
+pytestmark = pytest.mark.rotates(1, "loses and recovers whole regions")
+
 NODE = "us-east-1b-1"
 LOGS = ("raft", "dynamodb/log/log")
 HARMS = {"flip": flip, "cut": os.truncate, "remove": lambda path, _: path.unlink()}

@@ -7,7 +7,10 @@ from harness.global_tables import EU, US
 from harness.terraform import terraform_in
 
 APPLY_S = 600
-pytestmark = pytest.mark.timeout(3 * APPLY_S)
+pytestmark = [
+    pytest.mark.timeout(3 * APPLY_S),
+    pytest.mark.rotates(2, "Terraform's provider waits for minutes"),
+]
 
 SOURCES = """
 terraform {
@@ -144,6 +147,8 @@ def test_the_plan_is_empty_after_a_restore_from_the_archive(make_region, tmp_pat
     restore(region)
     region.start()
     region.run("wait")
+    # It writes the CA bundle again, which was lost with the data folder.
+    region.run("env")
     terraform("plan", "-detailed-exitcode", "-input=false")
     region.close()
 

@@ -15,6 +15,11 @@ from harness.multi_host import MultiHost
 from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 
+pytestmark = [
+    pytest.mark.rotates(1, "loses and recovers whole regions"),
+    pytest.mark.takes_turns("engine"),
+]
+
 ZONES = {f"us-east-1{letter}" for letter in "abc"}
 
 

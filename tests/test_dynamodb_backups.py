@@ -23,6 +23,8 @@ from harness.payments import Payments, receipts_of
 from harness.poll import until
 from harness.streams import stream_of
 
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+
 WITHIN_S = 90
 
 
@@ -70,6 +72,7 @@ def wait_trouble(region, name):
     return until(told, WITHIN_S, "`quorate backups` tells of it", pause=0.3)
 
 
+@pytest.mark.always("README: backups of tables")
 def test_a_backup_has_the_moment_of_its_request_and_outlives_its_table(region, api):
     table = make_table(api, "shop", Tags=[{"Key": "team", "Value": "a"}], **stream_of("KEYS_ONLY"))
     # It is older than the index, whose key it does not fit.

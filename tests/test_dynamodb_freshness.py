@@ -1,7 +1,10 @@
 """Eventual reads right after a write: fresh as at AWS, or stale when that is asked for."""
 
+import pytest
 from harness.dynamodb import dynamodb, index, make_table
 from harness.freshness import stale_shares
+
+pytestmark = pytest.mark.rotates(1, "details of tables, beyond the main path")
 
 
 def table(region):

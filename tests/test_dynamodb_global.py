@@ -26,6 +26,8 @@ from harness.global_tables import (
 from harness.poll import holds, until
 from harness.streams import StreamReader
 
+pytestmark = pytest.mark.rotates(1, "runs several regions")
+
 
 @pytest.fixture(scope="module")
 def region(make_region):
@@ -47,6 +49,7 @@ def surveyed(region, name, table):
     return next(found for found in region.status(name)["tables"] if found["name"] == table)
 
 
+@pytest.mark.always("README: global tables")
 def test_every_region_takes_writes_and_has_indexes_and_a_stream_of_its_own(region, apis):
     us, eu, ap = apis
     more = {"GlobalSecondaryIndexes": [index("by-v", "v")], "Tags": [{"Key": "team", "Value": "a"}]}

@@ -13,6 +13,8 @@ from harness.global_tables import AGREED_S, AP, EU, REGIONS, US, links, refusal,
 from harness.poll import until
 from harness.streams import StreamReader, stream_of
 
+pytestmark = pytest.mark.rotates(1, "runs several regions")
+
 KEY = {"pk": {"S": "k"}}
 STRONG = {"MultiRegionConsistency": "STRONG", "ReplicaUpdates": updates("Create", EU, AP)}
 ONCE = {"retries": {"total_max_attempts": 1}}

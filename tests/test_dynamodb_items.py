@@ -8,6 +8,8 @@ from harness.aws import error_of
 from harness.dynamodb import dynamodb, eventually, index, make_table
 from harness.poll import until
 
+pytestmark = pytest.mark.always("README: DynamoDB answers as AWS does")
+
 KB = 1024
 ITEM_BYTES_MAX = 400 * KB
 INVALID = "One or more parameter values were invalid: "

@@ -7,6 +7,8 @@ import pytest
 from harness.aws import client, error_of
 from harness.poll import until
 
+pytestmark = pytest.mark.always("README: PartiQL")
+
 HASH = "partiql-hash"
 ROWS = "partiql-rows"
 ACTIVE_S = 30

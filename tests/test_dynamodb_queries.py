@@ -5,6 +5,8 @@ from harness.aws import error_of
 from harness.dynamodb import all_pages, dynamodb, eventually, index, keys, make_table, wait_active
 from harness.poll import until
 
+pytestmark = pytest.mark.always("README: indexes")
+
 KB = 1024
 INVALID = "One or more parameter values were invalid: "
 

@@ -1,8 +1,11 @@
 """A partition may split between the two halves of a transaction."""
 
+import pytest
 from harness.dynamodb import dynamodb, items_of, make_table
 from harness.payments import Payments, receipts_of
 from harness.poll import until
+
+pytestmark = pytest.mark.rotates(1, "details of tables, beyond the main path")
 
 
 def test_acknowledged_transactions_are_whole_while_their_partitions_split(make_region):

@@ -11,6 +11,8 @@ from harness.payments import Payments, receipts_of
 from harness.poll import until
 from harness.streams import StreamReader, stream_of
 
+pytestmark = pytest.mark.rotates(1, "details of tables, beyond the main path")
+
 OFF = {"StreamSpecification": {"StreamEnabled": False}}
 
 
@@ -112,6 +114,7 @@ def test_a_stream_outlives_its_table_and_frees_its_name(region, api):
     assert [stream["StreamArn"] for stream in listed] == [lagging.arn, successor.arn]
 
 
+@pytest.mark.always("README: streams and TTL")
 def test_what_expires_is_deleted_by_the_service(region, api):
     reader = streamed(region, "expiring")
     api.update_time_to_live(TableName="expiring", TimeToLiveSpecification={"Enabled": True, "AttributeName": "until"})

@@ -4,6 +4,8 @@ import pytest
 from harness.dynamodb import dynamodb
 from harness.terraform import terraform_in
 
+pytestmark = pytest.mark.always("README: Terraform")
+
 APPLY_S = 150
 
 MAIN = """

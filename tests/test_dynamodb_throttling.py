@@ -10,6 +10,8 @@ from botocore.exceptions import ClientError
 from harness.aws import client, error_of
 from harness.poll import until
 
+pytestmark = pytest.mark.always("README: provisioned throughput is enforced")
+
 BURST_S = 300
 EXCEEDED = "ProvisionedThroughputExceededException"
 KILOBYTE = 1024

@@ -8,6 +8,8 @@ from harness.multi_host import ZONES as HOSTS
 from harness.multi_host import MultiHost
 from harness.poll import until
 
+pytestmark = pytest.mark.always("README: transactions")
+
 ZONES = [f"us-east-1{letter}" for letter in "abc"]
 TOTAL = BALANCE * len(ACCOUNTS)
 

@@ -23,6 +23,8 @@ from harness.dynamodb import (
 )
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+
 RICH = {
     "pk": {"S": 'rich "김밥"\n'},
     "numbers": {"NS": ["-0.5", "1" * 38]},
@@ -89,6 +91,7 @@ def take_in(api, name, prefix, kind="CSV", bucket="lake", table=None, **more):
 
 
 @pytest.mark.parametrize("kind", ["DYNAMODB_JSON", "ION"])
+@pytest.mark.always("README: exports and imports")
 def test_an_export_is_imported_as_it_was(api, bucket, source, kind):
     before, at = items_of(api, "source"), moment()
     put(api, "source", f"after {kind}")

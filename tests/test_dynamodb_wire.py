@@ -8,6 +8,8 @@ import pytest
 from harness import raw
 from harness.dynamodb import JSON, dynamodb, make_table, post
 
+pytestmark = pytest.mark.always("takes seconds")
+
 MB = 1024 * 1024
 SERIALIZATION = "com.amazon.coral.service#SerializationException"
 VALIDATION = "com.amazon.coral.validate#ValidationException"

@@ -12,6 +12,11 @@ from harness.matrix import ENGINES, WITHIN_S, open_site
 from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(2, "repeats its cases on each engine"),
+    pytest.mark.takes_turns("site"),
+]
+
 # As access managers such as Teleport do it, with roles that somebody else has created.
 ROLE_WORK = [
     "create role team",

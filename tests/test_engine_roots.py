@@ -18,6 +18,8 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
+pytestmark = pytest.mark.rotates(1, "adds engines to a region")
+
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 
 

@@ -13,7 +13,12 @@ SHRINK_S = 120
 FEW_SEEDS = {"postgres": range(3, 6), "postgres-17": range(1, 3), "mariadb": range(1, 4), "mysql": range(5, 7)}
 
 # A copy that differs once is a fault, whatever a second try would show.
-pytestmark = [pytest.mark.flaky(reruns=0), pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.flaky(reruns=0),
+    pytest.mark.timeout(900),
+    pytest.mark.rotates(1, "repeats its cases on each engine"),
+    pytest.mark.takes_turns("name"),
+]
 
 
 @pytest.fixture(scope="module")

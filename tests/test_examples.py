@@ -11,6 +11,8 @@ from harness.aws import PASSWORD, client
 from harness.poll import until
 from harness.region import ROOT
 
+pytestmark = pytest.mark.rotates(1, "follows whole guides")
+
 EXAMPLES = ROOT / "examples"
 RUN_S = 200
 NEEDS_FUSE = pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="this machine has no /dev/fuse")

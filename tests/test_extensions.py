@@ -11,6 +11,8 @@ from harness.aws import MASTER, PASSWORD, Rds
 from harness.database import Database
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "adds engines to a region")
+
 PARAMETERS = {
     "shared_preload_libraries": "pg_stat_statements,pgaudit,pg_cron",
     "cron.database_name": "shop",
@@ -93,6 +95,7 @@ def test_objects_and_users_are_audited(database):
     until(has_both, 20, "the log has both statements")
 
 
+@pytest.mark.always("README: extensions", only="host")
 def test_an_index_is_tried_without_building_it(database):
     database.ask("create extension hypopg; create table many as select generate_series(1, 10000) n; analyze many")
     with database.connect() as session:

@@ -12,6 +12,11 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import Late, holds, until
 from harness.stock import USER, StockServer, login, program
 
+pytestmark = [
+    pytest.mark.rotates(1, "details of instances, beyond the main path"),
+    pytest.mark.takes_turns("source"),
+]
+
 BEFORE = [
     """create table orders (id int auto_increment primary key, note varchar(200), total decimal(20, 4), picture longblob,
     items json, placed datetime(6) default now(6))""",

@@ -15,6 +15,8 @@ from harness.database import Database
 from harness.poll import until
 from harness.region import BINARY
 
+pytestmark = pytest.mark.rotates(1, "follows whole guides")
+
 needs_root = pytest.mark.skipif(not faults.is_root(), reason="needs root, for mount namespaces")
 
 
@@ -42,6 +44,7 @@ def doctor(region, *args, wrapper=()):
     return done.returncode, {finding["check"]: finding for finding in json.loads(done.stdout)}
 
 
+@pytest.mark.always("README: `up --example`")
 def test_the_example_has_one_working_resource_of_each_service(region):
     region.run("wait", "--timeout", 180, within=200)
     rds, caches = client(region), client(region, "elasticache")

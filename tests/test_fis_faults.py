@@ -19,6 +19,8 @@ from harness.monitoring import metrics_in_use, promtool
 from harness.poll import holds, until
 from harness.region import ROOT
 
+pytestmark = pytest.mark.rotates(1, "plays rounds of faults")
+
 CHAOS = {"chaos": "yes"}
 TAGS = [{"Key": "chaos", "Value": "yes"}]
 PAUSE = "aws:dynamodb:global-table-pause-replication"
@@ -107,6 +109,7 @@ def test_the_page_has_every_metric_that_dashboard_and_alerts_name(region):
     assert not [line for line in linted.splitlines() if line and 'instead of "milliseconds"' not in line]
 
 
+@pytest.mark.always("README: faults from FIS")
 def test_a_reboot_with_failover_moves_the_primary_and_loses_no_commit(region, fis):
     rds = Rds(region)
     before = rds.wait_available("orders")

@@ -7,6 +7,8 @@ import pytest
 from harness import faults, manual
 from harness.terraform import mirror
 
+pytestmark = pytest.mark.rotates(2, "Terraform's provider waits for minutes")
+
 STACK = """
 provider "aws" { region = "eu-north-1" }
 resource "aws_vpc" "main" { cidr_block = "10.0.0.0/16" }

@@ -11,6 +11,8 @@ from botocore.config import Config
 from harness import raw
 from harness.aws import client, command_line, error_of
 
+pytestmark = pytest.mark.always("README: the aws command line and SDKs")
+
 
 @pytest.fixture(scope="module")
 def sdk(rds):

@@ -18,6 +18,11 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(1, "needs much data or load"),
+    pytest.mark.takes_turns("engine"),
+]
+
 MIB = 1 << 20
 STORAGE_MIB = 200
 DISK_MIB = 1_000

@@ -9,6 +9,8 @@ from harness.aws import error_of
 from harness.database import Database
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of instances, beyond the main path")
+
 NAME = "tuned"
 GROUP = "tuning"
 
@@ -41,6 +43,7 @@ def value_of(rds, name):
     return found[0]
 
 
+@pytest.mark.always("README: parameter groups")
 def test_a_dynamic_parameter_applies_without_a_reboot(rds, tuned):
     rds.api.modify_db_parameter_group(
         DBParameterGroupName=GROUP, Parameters=[parameter("log_min_duration_statement", 250)]

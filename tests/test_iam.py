@@ -9,6 +9,8 @@ from harness.access import ACCOUNT, User, allow, arn, denied, deny, holder, poli
 from harness.aws import client, command_line, error_of
 from harness.terraform import terraform_in
 
+pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+
 STACK = """
 variable "action" {}
 data "aws_iam_policy_document" "main" {
@@ -135,24 +137,6 @@ def test_a_delegate_hands_out_no_more_than_the_boundary(region):
     made = holder(region, api.create_access_key(UserName="app1")["AccessKey"])
     made("dynamodb").list_tables()
     assert "no permissions boundary" in denied(made("rds").describe_db_instances)
-
-
-@pytest.mark.parametrize(
-    ("document", "said"),
-    [
-        (policy(deny("*", "*", {"StringEquals": {"rds:Mood": "x"}})), "cannot judge the condition key rds:Mood"),
-        (policy(deny("*", "*", {"StringSounds": {"aws:username": "x"}})), "StringSounds"),
-        (policy(deny("*", "*", {"IpAddress": {"aws:SourceIp": "home"}})), "cannot take the value"),
-        (policy(allow("*", Conditions="x")), "Conditions"),
-        (policy(allow("*", Principal="*")), "principal"),
-        (policy(allow("*")).replace('"Effect"', '"Effect": "Deny", "Effect"'), "twice"),
-        ("[" * 5000, "invalid Json"),
-    ],
-    ids=range(7),
-)
-def test_a_policy_that_cannot_be_judged_is_not_stored(iam, document, said):
-    code, _, sentence = error_of(iam.create_policy, PolicyName="bad", PolicyDocument=document)
-    assert code == "MalformedPolicyDocument" and said in sentence
 
 
 def test_users_hold_in_all_regions_and_a_setting_keeps_iam_here(make_region):

@@ -16,6 +16,8 @@ from harness.files import files_with
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+
 ON = {"EnableIAMDatabaseAuthentication": True}
 OWN_PASSWORD = "keeps-her-own-7"
 
@@ -58,6 +60,7 @@ def test_a_token_lets_its_user_in(region, rds, shop):
     kept_nowhere(region, token)
 
 
+@pytest.mark.always("docs/security.md names it")
 def test_a_limited_key_logs_in_only_as_the_user_that_its_policy_names(region, rds, shop):
     users = arn("rds-db", f"dbuser:{rds.describe('shop')['DbiResourceId']}")
     other, own = (User(region, allow("rds-db:connect", f"{users}/{name}")) for name in ("kim", "jane"))

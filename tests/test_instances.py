@@ -12,6 +12,8 @@ from harness.files import files_below, files_with
 from harness.ledger import Ledger
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of instances, beyond the main path")
+
 NAME = "shop-1"
 
 

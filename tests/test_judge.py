@@ -10,6 +10,8 @@ from judge.shrink import shrink
 from judge.steps import FAILOVER, MOMENT, REBOOT, SNAPSHOT, UPGRADE, Action, Statement
 from judge.workload import draw_round, draw_statements
 
+pytestmark = pytest.mark.always("needs no server")
+
 ACTIONS = (FAILOVER, UPGRADE)
 
 

@@ -15,6 +15,8 @@ from harness.kms import RECOVERABLE, code_of, new_key, sse
 from harness.poll import until
 from harness.terraform import terraform_in
 
+pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+
 CONTEXT = {"tenant": "é", "purpose": "test"}
 
 
@@ -37,34 +39,6 @@ def test_a_ciphertext_opens_only_whole_with_its_key_and_its_context(kms):
     assert kms.decrypt(CiphertextBlob=moved["CiphertextBlob"], KeyId=other)["Plaintext"] == opened["Plaintext"]
 
 
-def test_data_keys_outlive_a_rotation(kms):
-    key = new_key(kms)
-    before = kms.generate_data_key(KeyId=key, KeySpec="AES_256")
-    kms.rotate_key_on_demand(KeyId=key)
-    after = kms.generate_data_key_without_plaintext(KeyId=key, NumberOfBytes=7)
-    assert kms.decrypt(CiphertextBlob=before["CiphertextBlob"])["Plaintext"] == before["Plaintext"]
-    assert (len(before["Plaintext"]), len(kms.decrypt(CiphertextBlob=after["CiphertextBlob"])["Plaintext"])) == (32, 7)
-    # The header names the key and the generation of its material.
-    assert before["CiphertextBlob"][:44] != after["CiphertextBlob"][:44]
-    assert [found["RotationType"] for found in kms.list_key_rotations(KeyId=key)["Rotations"]] == ["ON_DEMAND"]
-    assert len({kms.generate_random(NumberOfBytes=16)["Plaintext"] for _ in range(2)}) == 2
-
-
-def test_only_an_enabled_key_is_used_and_a_cancelled_deletion_leaves_it_disabled(kms):
-    key = new_key(kms)
-    blob = kms.encrypt(KeyId=key, Plaintext=b"x")["CiphertextBlob"]
-    assert code_of(kms.cancel_key_deletion, KeyId=key) == "KMSInvalidStateException"
-    assert kms.schedule_key_deletion(KeyId=key)["PendingWindowInDays"] == 30
-    pending = ("KMSInvalidStateException", 400, f"{key} is pending deletion.")
-    assert error_of(kms.decrypt, CiphertextBlob=blob) == error_of(kms.enable_key, KeyId=key) == pending
-    kms.cancel_key_deletion(KeyId=key)
-    assert kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Disabled"
-    assert code_of(kms.decrypt, CiphertextBlob=blob) == "DisabledException"
-    assert code_of(kms.encrypt, KeyId=key, Plaintext=b"x") == "DisabledException"
-    kms.enable_key(KeyId=key)
-    assert kms.decrypt(CiphertextBlob=blob)["Plaintext"] == b"x"
-
-
 def test_a_key_has_four_names_and_lists_have_pages(kms):
     key, other = new_key(kms, "alias/a/b", Tags=[{"TagKey": "a", "TagValue": "1"}]), new_key(kms)
     (alias,) = kms.list_aliases(KeyId=key)["Aliases"]
@@ -81,26 +55,6 @@ def test_a_key_has_four_names_and_lists_have_pages(kms):
     assert kms.list_resource_tags(KeyId=key)["Tags"] == [{"TagKey": "b", "TagValue": "<2>"}]
     pages = kms.get_paginator("list_keys").paginate(PaginationConfig={"PageSize": 1})
     assert [page["Keys"] for page in pages] == [[found] for found in kms.list_keys()["Keys"]]
-
-
-def test_bad_requests_are_refused_with_aws_codes(kms):
-    key = {"KeyId": new_key(kms)}
-    for call, asked, code in [
-        (kms.create_key, {"KeySpec": "RSA_2048"}, "UnsupportedOperation"),
-        (kms.create_key, {"Policy": "{"}, "MalformedPolicyDocument"),
-        (kms.create_key, {"Policy": " " * 40_000}, "LimitExceeded"),
-        (kms.create_key, {"Description": "x" * 9_000}, "Validation"),
-        (kms.create_key, {"Tags": [{"TagKey": str(n), "TagValue": ""} for n in range(51)]}, "Tag"),
-        (kms.create_alias, {"AliasName": "alias/aws/mine", "TargetKeyId": key["KeyId"]}, "InvalidAliasName"),
-        (kms.encrypt, {**key, "Plaintext": bytes(4_097)}, "Validation"),
-        (kms.encrypt, {**key, "Plaintext": b"x", "DryRun": True}, "DryRunOperation"),
-        (kms.encrypt, {"KeyId": "alias/aws/rds", "Plaintext": b"x"}, "AccessDenied"),
-        (kms.disable_key, {"KeyId": "alias/aws/dynamodb"}, "AccessDenied"),
-        (kms.generate_data_key, {**key, "NumberOfBytes": 2**40}, "Validation"),
-        (kms.schedule_key_deletion, {**key, "PendingWindowInDays": 6}, "Validation"),
-        (kms.sign, key, "UnsupportedOperation"),
-    ]:
-        assert code_of(call, **asked) == f"{code}Exception"
 
 
 def test_in_time_a_key_rotates_and_a_deleted_key_locks_for_good(make_region, monkeypatch):

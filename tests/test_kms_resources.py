@@ -11,6 +11,8 @@ from harness.dynamodb import make_table, put, set_recovery, wait_active
 from harness.kms import RECOVERABLE, code_of, new_key, sse
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+
 NO_KEY = "KMSKeyNotAccessibleFault"
 SOON = {"Delay": 0.3, "MaxAttempts": 300}
 
@@ -36,6 +38,7 @@ def snapshot_of(rds, name):
     return taken["DBSnapshotArn"]
 
 
+@pytest.mark.always("docs/security.md names it")
 def test_a_table_its_stream_and_its_backups_follow_their_key(region, kms):
     api, streams, key = client(region, "dynamodb"), client(region, "dynamodbstreams"), new_key(kms, "alias/table")
     stream = {"StreamEnabled": True, "StreamViewType": "NEW_IMAGE"}
@@ -85,6 +88,7 @@ def test_a_key_that_nobody_knows_is_accepted_as_in_earlier_releases(region):
         assert api.scan(TableName=table["TableName"])["Count"] == 0
 
 
+@pytest.mark.always("README: secrets")
 def test_secrets_follow_their_key(region, rds, kms):
     api, key = client(region, "secretsmanager"), new_key(kms, "alias/secret")
     api.create_secret(Name="token", SecretString="first", KmsKeyId="alias/secret")

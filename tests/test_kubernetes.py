@@ -17,6 +17,8 @@ from harness.pods import CLIENT, MANIFESTS, ZONE, Cluster, manifests
 from harness.poll import until
 from harness.region import ROOT
 
+pytestmark = pytest.mark.rotates(1, "builds and installs a package")
+
 needs_root = pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces")
 
 NODES = {f"quorate-us-east-1{zone}-0": f"10.0.{number}.1" for number, zone in enumerate("abc", 1)}

@@ -14,6 +14,8 @@ from harness.faults import wait_in_sync, wait_primary
 from harness.mysql import MysqlClusters, MysqlDatabase, OwnMysqlClusters
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "details of instances, beyond the main path")
+
 SLOW = "slowquery/mysql-slowquery.log"
 GENERAL = "general/mysql-general.log"
 ERRORS = "error/mysql-error.log"

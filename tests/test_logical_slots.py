@@ -15,6 +15,11 @@ from harness.database import Database
 from harness.faults import wait_in_sync, wait_primary
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(1, "repeats its cases on each engine"),
+    pytest.mark.takes_turns("prepared"),
+]
+
 NAME = "shop"
 ROOTS = {"15": None, "17": "trixie", "18": "sid-postgres"}
 SLOTS = "select slot_name from pg_replication_slots where slot_type = 'logical' and database = 'shop' order by 1"

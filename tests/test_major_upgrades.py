@@ -13,6 +13,8 @@ from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
+pytestmark = pytest.mark.rotates(1, "upgrades running engines")
+
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 UPGRADED_S = 90
 

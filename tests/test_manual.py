@@ -17,7 +17,10 @@ from harness.region import ROOT
 from harness.stock import USER, StockServer
 from harness.terminal import Terminal
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [
+    pytest.mark.timeout(900),
+    pytest.mark.rotates(1, "follows whole guides"),
+]
 
 INDEX = "docs/README.md"
 SET_UP = ("docs/connect.md", "Set up a shell")
@@ -107,6 +110,7 @@ def example(fuse, site, terminal):
     return site
 
 
+@pytest.mark.always("needs no region")
 def test_every_link_and_anchor_exists():
     pages = markdown.pages()
     assert ROOT / INDEX in pages
@@ -123,11 +127,13 @@ def linked(text):
     return {os.path.normpath(f"docs/{link.partition('#')[0]}") for link in markdown.links(text)}
 
 
+@pytest.mark.always("needs no region")
 def test_the_index_names_every_page():
     pages = {str(page.relative_to(ROOT)) for page in (ROOT / "docs").rglob("*.md")}
     assert pages - linked((ROOT / INDEX).read_text()) == {INDEX}
 
 
+@pytest.mark.always("needs no region")
 def test_every_block_of_the_guides_is_run_or_has_a_reason():
     index = markdown.sections(INDEX)
     guides = {"docs/replication.md", *linked(index["Start"] + index["How to"])} - {"README.ko.md"}
@@ -138,6 +144,7 @@ def test_every_block_of_the_guides_is_run_or_has_a_reason():
 
 
 @pytest.mark.parametrize("page", ["README", "docs/replication"])
+@pytest.mark.always("needs no region")
 def test_the_korean_page_has_the_same_commands(page):
     english, korean = (
         re.sub(r" +# (?!prints:|fails:).*", "", "".join(markdown.shell_blocks((ROOT / name).read_text())))
@@ -164,6 +171,7 @@ def test_a_wrong_block_is_found(terminal, block):
 
 
 @follows("README.md", "Three steps")
+@pytest.mark.always("README: the three steps")
 def test_the_readme_keeps_its_rows_through_a_failover(empty, terminal, blocks):
     assert "KEPT" in terminal.run(*blocks)
     assert any(member["epoch"] > 1 for member in empty.members("db1"))

@@ -10,6 +10,8 @@ from harness.aws import MASTER, PASSWORD
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "repeats its cases on each engine")
+
 DENIED = {1045, 1227}
 ADMIN = "definer = rdsadmin@localhost"
 SET_GLOBAL = "set global general_log = 0"
@@ -53,6 +55,7 @@ def write_all_privileges(database, name):
     database.ask("flush privileges")
 
 
+@pytest.mark.always("docs/security.md names it", only="newest")
 def test_privileges_written_to_the_grant_tables_have_no_effect(database, file):
     database.ask(f"create user written identified by '{PASSWORD}'")
     write_all_privileges(database, "written")

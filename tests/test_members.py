@@ -19,7 +19,10 @@ PAGING = {"Marker", "NextToken", "Filters"}
 
 each_service = pytest.mark.parametrize("service", models.SERVICES)
 # The first test that needs it waits for a tour through all actions.
-pytestmark = pytest.mark.timeout(480)
+pytestmark = [
+    pytest.mark.timeout(480),
+    pytest.mark.rotates(2, "creates a resource for each request member"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -3,10 +3,13 @@
 test_fis_faults.py shows that a live region has the metrics: it has a resource of each kind.
 """
 
+import pytest
 import yaml
 
 from harness.monitoring import ALERTS, panel_queries, promtool, rules
 from harness.region import ROOT
+
+pytestmark = pytest.mark.rotates(1, "waits for metrics over time")
 
 DB = 'region="r",kind="db-instance",id="db"'
 SERIES = {

@@ -9,6 +9,11 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.takes_turns("engine"),
+]
+
 DATABASES = {"postgres": Database, "mysql": MysqlDatabase}
 SHAPE = {"DBClusterInstanceClass": "db.m5d.large", "AllocatedStorage": 100, "StorageType": "io1", "Iops": 1000}
 MEMBERS = 3
@@ -64,6 +69,7 @@ def books(clusters, engine):
     return name
 
 
+@pytest.mark.always("README: Multi-AZ clusters", only="postgres")
 def test_a_cluster_has_a_writer_and_two_readers_in_three_zones(clusters, books):
     found = clusters.describe(books)
     members = found["DBClusterMembers"]

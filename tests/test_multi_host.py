@@ -9,6 +9,8 @@ from harness.ledger import Ledger
 from harness.multi_host import ZONES, MultiHost
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "sets up hosts of its own")
+
 
 @pytest.fixture(scope="module")
 def hosts():

@@ -8,7 +8,10 @@ from harness.ledger import Ledger
 from harness.page import NODES, OFFICE, set_up
 from harness.poll import until
 
-pytestmark = pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces")
+pytestmark = [
+    pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces"),
+    pytest.mark.rotates(1, "sets up hosts of its own"),
+]
 
 
 @pytest.fixture(scope="module")

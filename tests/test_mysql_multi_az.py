@@ -14,6 +14,11 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(2, "plays further failovers"),
+    pytest.mark.takes_turns("orders"),
+]
+
 NAME = "orders"
 
 

@@ -10,6 +10,8 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import Late, until
 
+pytestmark = pytest.mark.rotates(1, "adds engines to a region")
+
 # Each line is something that MySQL 8 has, and MariaDB has not or has in other words.
 SCHEMA = [
     """create table orders (id int auto_increment primary key, items json not null, total decimal(9, 2) as
@@ -34,6 +36,7 @@ def store(region, rds, version):
     return MysqlDatabase(region, rds.create("store", Engine="mysql"))
 
 
+@pytest.mark.always("README: MySQL itself")
 def test_a_request_for_mysql_gets_it_where_a_host_has_it(rds, store, version):
     described = rds.describe("store")
     assert described["EngineVersion"] == version == store.one("select version()").split("-")[0]

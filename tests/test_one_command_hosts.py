@@ -17,7 +17,10 @@ from harness.namespaces import Hosts
 from harness.page import CLIENT, NODES, blocks
 from harness.poll import until
 
-pytestmark = pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces")
+pytestmark = [
+    pytest.mark.skipif(not faults.is_root(), reason="needs root, for network namespaces"),
+    pytest.mark.rotates(1, "sets up hosts of its own"),
+]
 
 FIRST, SECOND, THIRD = ALL = list(NODES.values())
 NAME = "db.example.com"
@@ -53,6 +56,7 @@ def test_a_line_fits_a_terminal_and_is_refused_when_cut_or_on_another_host(hosts
 
 
 @pytest.mark.timeout(400)
+@pytest.mark.always("README: several hosts")
 def test_an_endpoint_is_the_same_at_each_gateway_and_outlives_the_first_host(hosts, lines):
     for address, line in lines.items():
         hosts.start(address, f"sh -c {shlex.quote(line)}")

@@ -20,6 +20,7 @@ from harness.roots import trixie
 pytestmark = [
     pytest.mark.skipif(not faults.is_root(), reason="needs root, to boot a Debian"),
     pytest.mark.timeout(600),
+    pytest.mark.rotates(2, "builds and installs a package"),
 ]
 
 ENGINES = {"postgres", "mariadbd", "redis-server", "memcached"}

@@ -10,6 +10,11 @@ from harness.aws import error_of
 from harness.matrix import ENGINES, WITHIN_S, open_site
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(1, "repeats its cases on each engine"),
+    pytest.mark.takes_turns("site"),
+]
+
 GROUP = {"DBParameterGroupName": "own"}
 AT_ONCE = 20
 

@@ -11,6 +11,11 @@ from harness.files import files_below
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = [
+    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.takes_turns("engine"),
+]
+
 DATABASES = {"postgres": Database, "mariadb": MysqlDatabase, "mysql": MysqlDatabase}
 WITHIN_S = 90
 
@@ -76,6 +81,7 @@ def test_a_last_commit_that_meets_the_archiver_is_restored(region, rds, made):
     rds.ask_delete("last")
 
 
+@pytest.mark.always("README: backups restore to any second", only="postgres")
 def test_any_second_comes_back_over_a_failover(region, rds, made, engine, whole):
     database = made[engine]
     wait_restorable(rds, engine, now())

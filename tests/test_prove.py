@@ -14,6 +14,8 @@ import pytest
 from harness import processes
 from harness.region import BINARY, TMP
 
+pytestmark = pytest.mark.rotates(1, "plays rounds of faults")
+
 WHOLE_S = 480
 DATABASES = ["multi-az", "aurora", "dynamodb-strong"]
 STRONG = [*DATABASES, "redis-group", "redis-cluster", "redis-durable"]
@@ -84,6 +86,7 @@ def test_rows_that_the_host_cannot_run_name_the_remedy(folder):
     assert "apt-get install memcached" in out and "modprobe fuse" in out
 
 
+@pytest.mark.always("README: `quorate prove`")
 def test_ctrl_c_during_a_fault_removes_the_region(folder):
     with start(folder, "--only", "dynamodb-strong,global-table", "--seconds", "2", "--json") as process:
         assert any("killing" in line for line in process.stderr)

@@ -13,6 +13,8 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "plays further failovers")
+
 SOURCE = "source"
 
 
@@ -43,6 +45,7 @@ def test_a_replica_is_described_as_one(rds, copy):
     assert (status["StatusType"], status["Status"], status["Normal"]) == ("read replication", "replicating", True)
 
 
+@pytest.mark.always("README: read replicas")
 def test_a_replica_is_readable_and_refuses_writes(copy, source):
     assert count(copy) == 100
     source.ask("insert into stock values (101)")

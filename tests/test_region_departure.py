@@ -14,6 +14,8 @@ from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 from harness.region import CommandFailed
 
+pytestmark = pytest.mark.rotates(1, "sets up hosts of its own")
+
 EMPTIED_S = 120
 # Longer than the catalog is asked for one answer.
 UNANSWERED_S = 10

@@ -8,6 +8,8 @@ import pytest
 
 from harness.aws import client
 
+pytestmark = pytest.mark.rotates(1, "repeats its cases on each engine")
+
 RELEASED = tomllib.loads((Path(__file__).parent / "stored" / "parameters.toml").read_text())
 AT_ONCE = 20
 

@@ -9,6 +9,8 @@ from harness.database import Database
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "repeats its cases on each engine")
+
 
 def certificate_of(region, made, folder):
     """A copy of the files that an instance's engine has."""
@@ -31,6 +33,7 @@ def opens(database, certificate):
 
 
 @pytest.mark.parametrize("engine", ["postgres", "mariadb", "mysql"])
+@pytest.mark.always("docs/security.md names it", only="postgres")
 def test_a_certificate_opens_only_its_own_replication(region, rds, engine, tmp_path):
     version = {"EngineVersion": roots.add_mysql(region, rds)} if engine == "mysql" else {}
     made = rds.create(engine, Engine=engine, **version), rds.replica(f"{engine}-copy", engine)

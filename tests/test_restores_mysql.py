@@ -13,6 +13,11 @@ from harness.mysql import MysqlDatabase, check_tables
 from harness.poll import until
 from harness.restores import moment, restore, wait_restorable
 
+pytestmark = [
+    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.takes_turns("engine"),
+]
+
 NAME = "source"
 EVENTS = (
     "select event_name, status, definer, character_set_client, collation_connection"

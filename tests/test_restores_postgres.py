@@ -1,7 +1,11 @@
 """A PostgreSQL is restored to a moment with nothing of what came after it, whatever its settings and state were."""
 
+import pytest
+
 from harness.database import Database
 from harness.restores import moment, restore, wait_restorable
+
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
 
 
 def test_a_database_that_is_dropped_after_the_moment_is_there(region, rds):

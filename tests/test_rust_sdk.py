@@ -7,6 +7,11 @@ import subprocess
 import pytest
 from harness.region import ROOT
 
+pytestmark = [
+    pytest.mark.rotates(2, "needs an application built"),
+    pytest.mark.needs("applications"),
+]
+
 BUILD_S = 900
 RUN_S = 120
 PACKAGE = ROOT / "tests" / "rust-sdk"

@@ -16,7 +16,10 @@ from harness.dynamodb import dynamodb, items_of, make_table, put
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
-pytestmark = pytest.mark.skipif(not (faults.is_root() and has_loop_devices()), reason="needs root and loop devices")
+pytestmark = [
+    pytest.mark.skipif(not (faults.is_root() and has_loop_devices()), reason="needs root and loop devices"),
+    pytest.mark.rotates(1, "details of security, beyond the main path"),
+]
 
 SECRET, PLAIN = "sealed-Zq8xW2vK", "plain-Jd5mR7tB"
 
@@ -50,6 +53,7 @@ def markers_on(disk):
     return found
 
 
+@pytest.mark.always("docs/security.md names it")
 def test_the_disk_holds_no_plain_text_and_opens_again(on_disk):
     region, disk = on_disk("encrypt", require_sealed_storage=True)
     rds, caches, clusters = Rds(region), Caches(region), Clusters(region)
@@ -84,6 +88,7 @@ def test_the_disk_holds_no_plain_text_and_opens_again(on_disk):
     until(lambda: connect(sealed).get("key") == SECRET, 30, "the cache has its data", quiet=(redis.RedisError,))
 
 
+@pytest.mark.always("docs/security.md names it")
 def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
     region, _ = on_disk("^encrypt")
     rds, caches, clusters = Rds(region), Caches(region), Clusters(region)

@@ -11,6 +11,8 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 
+pytestmark = pytest.mark.rotates(1, "waits for backups and restores")
+
 TAKEN_S = 60
 DATABASES = {"postgres": Database, "mysql": MysqlDatabase}
 

@@ -32,10 +32,13 @@ AT_ONCE = 2
 WELL_S = 240
 DISK_BYTES = 6 << 30
 
-pytestmark = pytest.mark.skipif(
-    not (faults.is_root() and os.path.exists("/dev/fuse") and has_loop_devices()),
-    reason="needs root, /dev/fuse and loop devices, for hosts with disks",
-)
+pytestmark = [
+    pytest.mark.skipif(
+        not (faults.is_root() and os.path.exists("/dev/fuse") and has_loop_devices()),
+        reason="needs root, /dev/fuse and loop devices, for hosts with disks",
+    ),
+    pytest.mark.rotates(1, "plays rounds of faults"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -14,6 +14,11 @@ from harness.poll import until
 from harness.restores import restore, wait_restorable
 from harness.stock import StockServer, login, program
 
+pytestmark = [
+    pytest.mark.rotates(1, "plays further failovers"),
+    pytest.mark.takes_turns("engine"),
+]
+
 NAME = "orders"
 WITHIN_S = 120
 

@@ -10,6 +10,11 @@ from harness.database import Database
 from harness.mysql import MysqlDatabase
 from harness.poll import holds, until
 
+pytestmark = [
+    pytest.mark.rotates(1, "needs much data or load"),
+    pytest.mark.takes_turns("engine"),
+]
+
 DATABASES = {"postgres": Database, "mariadb": MysqlDatabase}
 # With 20 of these, the least that can be asked for, an instance has room for about a hundred rows.
 GIB = 8 << 20

@@ -16,6 +16,11 @@ from harness.disasters import cut_power, warnings
 from harness.poll import until
 from harness.sealing import files_with
 
+pytestmark = [
+    pytest.mark.always("stored data opens", only="format-1-today"),
+    pytest.mark.rotates(1, "opens the same data a year later"),
+]
+
 STORED = sorted((Path(__file__).parent / "stored").glob("format-*.tar.zst"))
 LOGIN = {"user": "app", "password": "secret-123", "connect_timeout": 10}
 ROWS = 1000

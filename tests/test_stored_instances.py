@@ -12,6 +12,11 @@ from harness.aws import Rds
 from harness.database import Database
 from harness.mysql import MysqlDatabase
 
+pytestmark = [
+    pytest.mark.always("stored data opens", only="instances-1-today"),
+    pytest.mark.rotates(1, "opens the same data a year later"),
+]
+
 STORED = sorted((Path(__file__).parent / "stored").glob("instances-*.tar.zst"))
 OPEN_S = 90
 

@@ -9,11 +9,17 @@ a write of `strong` has not reached eu-west-1.
 
 from pathlib import Path
 
+import pytest
 from harness.dynamodb import dynamodb, eventually, items_of, wait_active
 from harness.files import files_below
 from harness.global_tables import EU, REGIONS, US, all_hold, change_replica, values
 from harness.poll import until
 from harness.streams import StreamReader
+
+pytestmark = [
+    pytest.mark.always("stored data opens", only="today"),
+    pytest.mark.rotates(1, "opens the same data a year later"),
+]
 
 CENTURY_MS = 100 * 365 * 86_400_000
 

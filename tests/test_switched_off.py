@@ -32,7 +32,10 @@ OFF = {
 DATABASES = {"postgres": Database, "mariadb": MysqlDatabase}
 WITHIN_S = 90
 
-pytestmark = pytest.mark.timeout(480)
+pytestmark = [
+    pytest.mark.timeout(480),
+    pytest.mark.rotates(1, "loses and recovers whole regions"),
+]
 
 
 def cache_snapshots(region):

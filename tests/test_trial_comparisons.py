@@ -18,7 +18,12 @@ from harness.restores import restore, wait_restorable
 WITHIN_S = 150
 FAILED = "could not be restored for a test"
 
-pytestmark = [pytest.mark.flaky(reruns=0), pytest.mark.timeout(600)]
+pytestmark = [
+    pytest.mark.flaky(reruns=0),
+    pytest.mark.timeout(600),
+    pytest.mark.rotates(1, "waits for backups and restores"),
+    pytest.mark.takes_turns("engine"),
+]
 
 
 @pytest.fixture(scope="module")

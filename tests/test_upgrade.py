@@ -1,18 +1,19 @@
 """An upgrade as docs/multi-host.md describes it: one host after another, while clients write to every service."""
 
 import os
-from pathlib import Path
 
 import pytest
 
-from harness.access import User, allow
+from harness.access import User, allow, denied
 from harness.aws import client, error_of
 from harness.multi_host import ZONES, MultiHost
-from harness.region import BINARY, ROOT
+from harness.region import BINARY, previous_release
 from harness.soak_load import Load
 
-PREVIOUS = Path(os.environ.get("QUORATE_PREVIOUS", ROOT / "target" / "previous" / "quorate"))
+pytestmark = pytest.mark.rotates(2, "needs the last release built")
+
 WHOLE_S = 240
+needs_previous = pytest.mark.needs("previous")
 
 
 @pytest.fixture
@@ -30,14 +31,14 @@ def hosts():
 @pytest.mark.parametrize(
     ("older", "order"),
     [
-        pytest.param(BINARY, [*ZONES, "gw1"], id="same-program"),
-        pytest.param(PREVIOUS, [*ZONES, "gw1"], id="previous-nodes-first"),
-        pytest.param(PREVIOUS, ["gw1", *ZONES], id="previous-gateway-first"),
+        pytest.param(lambda: BINARY, [*ZONES, "gw1"], id="same-program"),
+        pytest.param(previous_release, [*ZONES, "gw1"], id="previous-nodes-first", marks=needs_previous),
+        pytest.param(previous_release, ["gw1", *ZONES], id="previous-gateway-first", marks=needs_previous),
     ],
 )
+@pytest.mark.always("a rolling restart loses nothing", only="same-program")
 def test_hosts_are_changed_one_after_another_and_nothing_is_lost(hosts, older, order):
-    assert older.exists(), f"{older} is missing: run `make previous`"
-    hosts.binary = older
+    hosts.binary = older()
     hosts.lay_out()
     for zone in ZONES:
         hosts.start_node(zone, join=True)
@@ -62,9 +63,9 @@ def test_hosts_are_changed_one_after_another_and_nothing_is_lost(hosts, older, o
     assert not [log.name for log in hosts.folder.glob("*.log") if "unreadable" in log.read_text(errors="replace")]
 
 
+@needs_previous
 def test_a_limited_key_gains_nothing_at_a_previous_gateway(hosts):
-    assert PREVIOUS.exists(), f"{PREVIOUS} is missing: run `make previous`"
-    hosts.binary = PREVIOUS
+    hosts.binary = previous_release()
     hosts.lay_out()
     for zone in ZONES:
         hosts.start_node(zone, join=True)
@@ -80,10 +81,8 @@ def test_a_limited_key_gains_nothing_at_a_previous_gateway(hosts):
     user = User(hosts, allow("dynamodb:ListTables"))
     clients = [user.api("dynamodb"), user.temporary()("dynamodb")]
     assert [api.list_tables()["TableNames"] for api in clients] == [[], []]
-    change_gateway(PREVIOUS)
+    change_gateway(previous_release())
     assert error_of(client(hosts, "dynamodb").delete_table, TableName="any")[0] == "ResourceNotFoundException"
     for api in clients:
-        assert error_of(api.delete_table, TableName="any")[0] in (
-            "UnrecognizedClientException",
-            "AccessDeniedException",
-        )
+        denied(api.delete_table, TableName="any")
+        assert api.list_tables()["TableNames"] == []

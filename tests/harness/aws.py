@@ -18,6 +18,10 @@ MASTER = "app"
 _CONFIG = Config(connect_timeout=3, read_timeout=30, retries={"mode": "standard", "max_attempts": 4})
 
 
+def _polls(within):
+    return {"Delay": 0.25, "MaxAttempts": 4 * within}
+
+
 def client(region, service="rds", name=None, key=None, secret=None, token=None, **config):
     """A client with the region's own credentials, or with those given."""
     env = region.env()
@@ -99,7 +103,7 @@ class Rds:
     def wait_available(self, identifier, within=AVAILABLE_S):
         """The SDK's own waiter; then the description."""
         waiter = self.api.get_waiter("db_instance_available")
-        waiter.wait(DBInstanceIdentifier=identifier, WaiterConfig={"Delay": 1, "MaxAttempts": within})
+        waiter.wait(DBInstanceIdentifier=identifier, WaiterConfig=_polls(within))
         # Its first backup may have begun since.
         return self.wait(identifier, lambda found: found["DBInstanceStatus"] == "available", "available")
 
@@ -137,7 +141,7 @@ class Rds:
 
     def wait_deleted(self, identifier, within=DELETED_S):
         waiter = self.api.get_waiter("db_instance_deleted")
-        waiter.wait(DBInstanceIdentifier=identifier, WaiterConfig={"Delay": 1, "MaxAttempts": within})
+        waiter.wait(DBInstanceIdentifier=identifier, WaiterConfig=_polls(within))
 
     def events(self, identifier):
         """The sentences of the instance's events, oldest first."""

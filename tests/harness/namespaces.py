@@ -30,17 +30,6 @@ def _ip(*args, check=True):
     return subprocess.run(["ip", *args], check=check, capture_output=True, text=True)
 
 
-def enter_own():
-    """Moves this thread, and those that it starts from now on, into a new network that has nothing but loopback.
-
-    Regions take ports a while after they have found them free, so that processes that test at once need one each.
-    """
-    if _libc.unshare(_CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"a network of its own needs root: {os.strerror(number)}")
-    _ip("link", "set", "lo", "up")
-
-
 @contextlib.contextmanager
 def inside(name):
     """This thread is in the named network namespace meanwhile."""

@@ -17,7 +17,8 @@ from . import pace, ports, processes
 from .poll import until
 
 ROOT = Path(__file__).resolve().parents[2]
-BINARY = Path(os.environ.get("QUORATE_BIN", ROOT / "target" / "debug" / "quorate")).resolve()
+TARGET = (ROOT / os.environ.get("CARGO_TARGET_DIR", "target")).resolve()
+BINARY = Path(os.environ.get("QUORATE_BIN", TARGET / "debug" / "quorate")).resolve()
 # Not TMPDIR, which other accounts may not pass through.
 TMP = os.environ.get("QUORATE_TEST_TMP", "/tmp")
 # Engines have a /tmp of their own. A real data folder lies elsewhere, and is mounted for them in another way.
@@ -32,6 +33,13 @@ _libc = ctypes.CDLL(None)
 
 def _die_with_the_tests():
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def previous_release():
+    """The program of the commit that `tests/previous-release` names."""
+    program = Path(os.environ.get("QUORATE_PREVIOUS", TARGET / "previous" / "quorate"))
+    assert program.exists(), f"{program} is missing: run `make previous`"
+    return program
 
 
 class CommandFailed(AssertionError):

@@ -1,18 +1,16 @@
 """Roots with engines of other releases of Debian, as `scripts/engine-root` makes them."""
 
 import json
-import os
 import re
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from .poll import until
-from .region import ROOT
+from .region import TARGET
 
-ROOTS = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve() / "engine-roots"
+ROOTS = TARGET / "engine-roots"
 
 
 def made(name):

@@ -1,0 +1,1 @@
+"""Chooses, runs and times the integration tests (docs/design/checks.md)."""

@@ -1,0 +1,86 @@
+"""Data that the last release stores opens whole. Encrypted volumes do not compress, so they cannot be fixtures."""
+
+import os
+
+import pytest
+
+from harness.access import User, allow, denied
+from harness.aurora import Clusters
+from harness.aws import client
+from harness.disasters import wait_archived, with_own_archive
+from harness.dynamodb import dynamodb, make_table
+from harness.kms import new_key, sse
+from harness.mysql import MysqlClusters
+from harness.region import BINARY, previous_release
+
+pytestmark = [
+    pytest.mark.rotates(2, "needs the last release built"),
+    pytest.mark.needs("previous"),
+]
+
+ROWS = "select count(*) from kept"
+
+
+@pytest.fixture
+def older(make_region):
+    region = with_own_archive(make_region(aurora_backup_every_ms=500))
+    region.binary = previous_release()
+    region.start()
+    yield region
+    region.stop()
+
+
+def upgrade(region):
+    region.stop()
+    region.binary = BINARY
+    region.start()
+
+
+@pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse")
+@pytest.mark.timeout(480)
+@pytest.mark.parametrize("kind", [Clusters, MysqlClusters], ids=lambda kind: kind.NAME)
+def test_an_encrypted_cluster_opens_and_its_backups_restore(older, kind):
+    clusters = kind(older)
+    clusters.create("vault", StorageEncrypted=True)
+    database = clusters.database("vault")
+    database.ask("create table kept (id int primary key)")
+    database.ask("insert into kept values (1), (2)")
+    clusters.api.create_db_cluster_snapshot(DBClusterIdentifier="vault", DBClusterSnapshotIdentifier="two")
+    clusters.api.get_waiter("db_cluster_snapshot_available").wait(WaiterConfig={"Delay": 1})
+    database.ask("insert into kept values (3)")
+    wait_archived(older, "vault")
+    archived = clusters.describe("vault")["LatestRestorableTime"]
+
+    upgrade(older)
+
+    clusters.wait_running("vault")
+    assert clusters.database("vault").one(ROWS) == 3
+    clusters.api.restore_db_cluster_from_snapshot(
+        DBClusterIdentifier="old", SnapshotIdentifier="two", Engine=kind.ENGINE
+    )
+    assert clusters.begin("old").one(ROWS) == 2
+    clusters.api.restore_db_cluster_to_point_in_time(
+        DBClusterIdentifier="new", SourceDBClusterIdentifier="vault", RestoreToTime=archived
+    )
+    assert clusters.begin("new").one(ROWS) == 3
+
+
+def test_keys_secrets_users_and_sessions_go_on_working(older):
+    kms = client(older, "kms")
+    secrets = client(older, "secretsmanager")
+    key = new_key(kms)
+    ciphertext = kms.encrypt(KeyId=key, Plaintext=b"kept")["CiphertextBlob"]
+    secrets.create_secret(Name="notes", SecretString="kept", KmsKeyId=key)
+    item = {"pk": {"S": "a"}}
+    make_table(dynamodb(older), "orders", SSESpecification=sse(key))
+    dynamodb(older).put_item(TableName="orders", Item=item)
+    user = User(older, allow("dynamodb:GetItem kms:Decrypt"))
+    readers = [user.api("dynamodb"), user.temporary()("dynamodb")]
+
+    upgrade(older)
+
+    assert kms.decrypt(CiphertextBlob=ciphertext)["Plaintext"] == b"kept"
+    assert secrets.get_secret_value(SecretId="notes")["SecretString"] == "kept"
+    for reader in readers:
+        assert reader.get_item(TableName="orders", Key=item, ConsistentRead=True)["Item"] == item
+        denied(reader.put_item, TableName="orders", Item=item)
