@@ -36,7 +36,8 @@ def unsealed_stores(region):
 
 @pytest.fixture(scope="module", params=STORED, ids=lambda archive: archive.name.partition(".")[0])
 def opened(request, open_stored):
-    region = open_stored(request.param)
+    # The volumes store the user id that the engines' account had on another host. No host gives `nobody` that id.
+    region = open_stored(request.param, engine_account="nobody")
     assert unsealed_stores(region) == PLAIN.keys()
     region.start()
     return region

@@ -10,7 +10,7 @@ use quorate_aurora::mount::{MountMode, MountNews, MountSpec};
 use quorate_region::transport::Caller;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
 use quorate_volume::{Layout, OpenOptions, Pages, PagesError, View, Volume};
-use quorate_volume_fs::fuse::{MountOptions, Mounted, mount};
+use quorate_volume_fs::fuse::{MountOptions, MountUser, Mounted, mount};
 use quorate_volume_fs::{FileSystem, Follower, FsError, Ino, Overlay, SetAttributes, Stamp};
 
 use super::following::SHARING;
@@ -140,7 +140,11 @@ impl Storage {
         let options = MountOptions {
             name: self.spec.layout.volume.to_string(),
             direct,
-            swapped_users: (self.spec.owner.0, self.spec.engine_uid),
+            user: Some(MountUser {
+                uid: self.spec.engine_uid,
+                gid: self.spec.owner.1,
+                stored_uid: self.spec.owner.0,
+            }),
             ..MountOptions::default()
         };
         let mounted = mount(files, &self.spec.mountpoint, &options)?;

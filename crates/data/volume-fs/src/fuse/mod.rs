@@ -11,5 +11,5 @@ mod users;
 mod waiting;
 
 pub use mount::{MountError, Mounted, mount, take_away, take_away_below};
-pub use options::MountOptions;
+pub use options::{MountOptions, MountUser};
 pub use support::{WhyNot, supported};

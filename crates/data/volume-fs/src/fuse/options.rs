@@ -14,8 +14,19 @@ pub struct MountOptions {
     /// Whether files change beneath the kernel, as a [`crate::Follower`]'s do. It then caches neither contents nor missing names.
     /// Otherwise it could join the halves of two versions of a page.
     pub direct: bool,
-    /// Two user ids that trade places between the volume and the mount. Engines of different accounts can so use the same files.
-    pub swapped_users: (u32, u32),
+    /// The user who owns all files but root's. Without one, the mount shows the stored owners.
+    pub user: Option<MountUser>,
+}
+
+/// The only user of a mount. Stored ids cannot decide access, because the same account has another id on each host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MountUser {
+    /// The user id that the mount shows.
+    pub uid: u32,
+    /// The group id that the mount shows.
+    pub gid: u32,
+    /// The user id that this user's new files store. Earlier releases need that of the host's shared account.
+    pub stored_uid: u32,
 }
 
 impl Default for MountOptions {
@@ -24,7 +35,7 @@ impl Default for MountOptions {
             name: "quorate-volume".to_owned(),
             threads: 16,
             direct: false,
-            swapped_users: (0, 0),
+            user: None,
             cached_for: Duration::from_secs(24 * 3600),
         }
     }

@@ -16,7 +16,7 @@ use fuser::{
 };
 
 use super::kernel::{REQUEST_BYTES_MAX, negotiate};
-use super::options::MountOptions;
+use super::options::{MountOptions, MountUser};
 use super::translate::{absent, allocation, errno, ino, kind, sought, time};
 use super::waiting::Waiting;
 use crate::error::FsError;
@@ -31,7 +31,7 @@ pub(super) struct Server {
     fs: Arc<FileSystem>,
     cached_for: Duration,
     direct: bool,
-    pub(super) swapped_users: (u32, u32),
+    pub(super) user: Option<MountUser>,
     waiting: Waiting,
 }
 
@@ -41,7 +41,7 @@ impl Server {
             fs,
             cached_for: options.cached_for,
             direct: options.direct,
-            swapped_users: options.swapped_users,
+            user: options.user,
             waiting: Waiting::new(options.threads),
         }
     }
@@ -129,7 +129,7 @@ impl Filesystem for Server {
         self.moved_on(request);
         let set = SetAttributes {
             mode,
-            uid: uid.map(|uid| self.swapped(uid)),
+            uid: uid.map(|uid| self.stored_uid(uid)),
             gid,
             size,
             atime: atime.map(time),

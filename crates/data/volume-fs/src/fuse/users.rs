@@ -1,4 +1,4 @@
-//! The user ids that trade places between the volume and the mount.
+//! The owners of files, as the volume stores them and as the mount shows them.
 
 use fuser::{FileAttr, Request};
 
@@ -8,24 +8,28 @@ use crate::filesystem::Owner;
 use crate::inode::Attributes;
 
 impl Server {
-    pub(super) fn swapped(&self, uid: u32) -> u32 {
-        match self.swapped_users {
-            (one, other) | (other, one) if one == uid => other,
+    pub(super) fn stored_uid(&self, uid: u32) -> u32 {
+        match self.user {
+            Some(user) if user.uid == uid => user.stored_uid,
             _ => uid,
         }
     }
 
     pub(super) fn owner(&self, request: &Request) -> Owner {
         Owner {
-            uid: self.swapped(request.uid()),
+            uid: self.stored_uid(request.uid()),
             ..owner(request)
         }
     }
 
     pub(super) fn attr(&self, attributes: &Attributes) -> FileAttr {
-        FileAttr {
-            uid: self.swapped(attributes.uid),
-            ..attr(attributes)
+        match self.user {
+            Some(user) if attributes.uid != 0 => FileAttr {
+                uid: user.uid,
+                gid: user.gid,
+                ..attr(attributes)
+            },
+            _ => attr(attributes),
         }
     }
 }
