@@ -17,6 +17,8 @@ from harness.region import BINARY, Region
 
 KEEP = bool(os.environ.get("QUORATE_KEEP"))
 _open = []
+# The regions of fixtures that outlast a test.
+_shared = set()
 
 
 def pytest_configure(config):
@@ -68,22 +70,41 @@ def pytest_sessionfinish(session):
         region.close(keep=KEEP)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef):
+    before = set(_open)
+    try:
+        return (yield)
+    finally:
+        if fixturedef.scope != "function":
+            _shared.update(set(_open) - before)
+
+
+def _close(regions):
+    for region in regions:
+        region.close(keep=KEEP)
+        _open.remove(region)
+        assert not processes.of_folder(region.folder)
+
+
+@pytest.fixture(autouse=True)
+def close_own_regions():
+    """An idle region with a few databases takes a good part of a CPU, which later tests would lack."""
+    yield
+    _close([region for region in _open if region not in _shared])
+
+
 @pytest.fixture(scope="module")
 def make_region():
-    """Makes regions that are ended, and asserted to leave nothing behind, when the module ends."""
-    made = []
+    """Makes regions that end with their test, or with the module if a shared fixture made them. They must leave nothing behind."""
 
     def make(*args, **settings):
         region = Region(*args, **{"window_hour_utc": far_hour(), **settings})
-        made.append(region)
         _open.append(region)
         return region
 
     yield make
-    for region in made:
-        region.close(keep=KEEP)
-        _open.remove(region)
-        assert not processes.of_folder(region.folder)
+    _close(list(_open))
 
 
 @pytest.fixture(scope="module", params=[0, 365], ids=["today", "in-a-year"])

@@ -135,8 +135,8 @@ def test_a_job_is_stopped_at_the_end_of_the_overtime(tmp_path):
 def test_jobs_are_added_while_cpus_are_idle_but_never_beside_one_that_runs_alone():
     job = jobs.Job(ROOT)
     alone = replace(job, alone=True)
-    assert [count for count in range(8) if jobs.may_start(job, [job] * count, 2, False)] == [0, 1, 2]
-    assert [count for count in range(8) if jobs.may_start(job, [job] * count, 2, True)] == [0, 1, 2, 3, 4]
+    assert [count for count in range(8) if jobs.may_start(job, [job] * count, 2, False)] == [0, 1]
+    assert [count for count in range(8) if jobs.may_start(job, [job] * count, 2, True)] == [0, 1, 2, 3]
     assert not jobs.may_start(alone, [job], 2, True)
     assert not jobs.may_start(job, [alone], 2, True)
 

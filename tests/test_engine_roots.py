@@ -18,7 +18,7 @@ from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
-pytestmark = pytest.mark.rotates(1, "adds engines to a region")
+pytestmark = pytest.mark.rotates(3, "adds engines to a region")
 
 POSTGRES = "/usr/lib/postgresql/17/bin/postgres"
 
@@ -195,7 +195,7 @@ def test_memcached_runs_them(region, orders):
 def test_an_ordinary_user_runs_them_too(make_region, version):
     """In a namespace of users, as only root may mount."""
     region = make_region(user="nobody", below=OUTSIDE_TMP)
-    region.run("engine", "add", "--root", roots.trixie())
+    region.run("engine", "add", "--root", roots.trixie(), within=200)
     region.start()
     rds = Rds(region)
     plain = Database(region, rds.create("plain", EngineVersion=version))

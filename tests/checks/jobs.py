@@ -14,9 +14,10 @@ from . import cgroup, results
 
 POLL_S = 0.2
 # Many tests wait rather than compute. One more job starts when the CPUs were idle for this part of a window.
-IDLE_MIN = 0.2
-IDLE_WINDOW_S = 3
-JOBS_PER_CPU_MAX = 2.5
+# No more than that: regions poll while they wait for a CPU, so too many jobs add work.
+IDLE_MIN = 0.3
+IDLE_WINDOW_S = 5
+JOBS_PER_CPU_MAX = 2
 STOP_WITHIN_S = 30
 # Only a fixture that ran out of time gets a second try (`SlowSetup` in conftest.py).
 RERUNS = ["--reruns=1", "--only-rerun=^SlowSetup", "--max-suite-reruns=1", "--rerun-show-tracebacks"]
@@ -120,9 +121,9 @@ class IdleMeter:
 
 
 def may_start(job: Job, running: list[Job], cpus: int, is_idle: bool) -> bool:
-    if job.alone or any(other.alone for other in running):
+    if not running or job.alone or any(other.alone for other in running):
         return not running
-    return len(running) <= cpus or (is_idle and len(running) < cpus * JOBS_PER_CPU_MAX)
+    return len(running) < cpus or (is_idle and len(running) < cpus * JOBS_PER_CPU_MAX)
 
 
 def run(jobs: list[Job], deadlines: Deadlines) -> Iterator[Finished]:
