@@ -121,6 +121,12 @@ def test_a_run_counts_outcomes_and_names_what_it_left_out(tmp_path):
     assert report.closing_lines(cases, cases, late)[0] == "LEFT OUT although due, 4 tests: sample (4)"
 
 
+def test_a_running_job_starts_no_test_after_the_deadline(tmp_path):
+    file = sample(tmp_path, "def test_a(pytestconfig): pytestconfig.option.last_start = 0\ndef test_b(): assert 0")
+    (finished,) = jobs.run([jobs.Job(file)], jobs.Deadlines())
+    assert ([result.name for result in finished.results], finished.failed) == (["test_a"], False)
+
+
 def test_a_job_that_crashes_fails(tmp_path):
     (finished,) = jobs.run([jobs.Job(sample(tmp_path, "def test_it(): os._exit(9)"))], jobs.Deadlines())
     assert finished.failed

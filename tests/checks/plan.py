@@ -7,8 +7,8 @@ from .tiers import SHARES, Case
 
 # Estimates are for a machine with two CPUs: how much of them the tests get, and how many jobs run at once.
 CPUS = 1.8
-JOBS = 4
-UNMEASURED = Cost(wall_s=20, cpu_s=10, passed="")
+JOBS = 3
+UNMEASURED = Cost(wall_s=30, cpu_s=15, passed="")
 # Time for affected tests of other shares. More would push the share that is due past the deadline.
 AFFECTED_MAX_S = 3 * 60
 PART_MAX_S = 60 * 60

@@ -37,7 +37,9 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """A shared fixture counts for the first test that needs it."""
     options = item.config.option
     if time.time() > options.last_start:
-        pytest.exit("out of time", returncode=0)
+        # Unlike an exit, a skip lets shared fixtures end in order.
+        item.add_marker(pytest.mark.skip("out of time"))
+        return (yield)
     _outcomes.clear()
     began = time.monotonic()
     cpu_before_s = cgroup.cpu_s(options.cgroup)
