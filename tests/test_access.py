@@ -14,7 +14,7 @@ from harness.fis import put_alarm, target, wait
 from harness.poll import until
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(1, "details of security, beyond the main path")
+pytestmark = pytest.mark.rotates(2, "details of security, beyond the main path")
 
 CLIENTS = {"Application Auto Scaling": "application-autoscaling", "RDS Data API": "rds-data"}
 PAGE = (ROOT / "docs" / "operations.md").read_text()

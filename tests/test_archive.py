@@ -9,7 +9,7 @@ from harness import packages
 from harness.packages import run
 from harness.region import BINARY
 
-pytestmark = pytest.mark.rotates(1, "builds and installs a package")
+pytestmark = pytest.mark.rotates(3, "builds and installs a package")
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ import redis
 from harness.caches import TOKEN, CacheLedger, Caches, connect, primary_of, reader_of
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(1, "plays further failovers")
+pytestmark = pytest.mark.rotates(3, "plays further failovers")
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ import pytest
 from harness.region import ROOT, TARGET
 
 pytestmark = [
-    pytest.mark.rotates(2, "builds a release"),
+    pytest.mark.rotates(4, "builds a release"),
     pytest.mark.alone,
 ]
 

@@ -9,7 +9,7 @@ from harness.disasters import warnings
 from harness.dynamodb import dynamodb, eventually, items_of, make_table, moment, put, set_recovery, wait_active
 from harness.node_clocks import NodeClocks
 
-pytestmark = pytest.mark.rotates(1, "loses and recovers whole regions")
+pytestmark = pytest.mark.rotates(2, "loses and recovers whole regions")
 
 DAY_S = 86_400
 

@@ -15,7 +15,7 @@ from harness.dynamodb import dynamodb, items_of, make_table, put, set_recovery
 from harness.files import files_below
 from harness.poll import holds, until
 
-pytestmark = pytest.mark.rotates(1, "loses and recovers whole regions")
+pytestmark = pytest.mark.rotates(4, "loses and recovers whole regions")
 
 NODE = "us-east-1b-1"
 LOGS = ("raft", "dynamodb/log/log")

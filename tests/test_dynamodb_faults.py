@@ -12,7 +12,7 @@ from harness.aws import error_of
 from harness.items import Writers, dynamodb, ids, make_table
 from harness.poll import until
 
-pytestmark = pytest.mark.rotates(2, "plays rounds of faults")
+pytestmark = pytest.mark.rotates(4, "plays rounds of faults")
 
 # `make soak` asks for more.
 ROUNDS = int(os.environ.get("QUORATE_SOAK_ROUNDS", "3"))

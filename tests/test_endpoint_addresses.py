@@ -9,7 +9,7 @@ from harness.aws import Rds, error_of
 from harness.caches import Caches, connect, primary_of, reader_of
 from harness.database import Database
 
-pytestmark = pytest.mark.rotates(1, "details of connections, beyond the main path")
+pytestmark = pytest.mark.rotates(3, "details of connections, beyond the main path")
 
 PORTS = 24
 

@@ -11,7 +11,7 @@ from harness.aws import PASSWORD, client
 from harness.poll import until
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(1, "follows whole guides")
+pytestmark = pytest.mark.rotates(2, "follows whole guides")
 
 EXAMPLES = ROOT / "examples"
 RUN_S = 200

@@ -19,7 +19,7 @@ from harness.terminal import Terminal
 
 pytestmark = [
     pytest.mark.timeout(900),
-    pytest.mark.rotates(3, "follows whole guides"),
+    pytest.mark.rotates(4, "follows whole guides"),
 ]
 
 INDEX = "docs/README.md"

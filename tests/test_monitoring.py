@@ -9,7 +9,7 @@ import yaml
 from harness.monitoring import ALERTS, panel_queries, promtool, rules
 from harness.region import ROOT
 
-pytestmark = pytest.mark.rotates(1, "waits for metrics over time")
+pytestmark = pytest.mark.rotates(4, "waits for metrics over time")
 
 DB = 'region="r",kind="db-instance",id="db"'
 SERIES = {

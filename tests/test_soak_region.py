@@ -37,7 +37,7 @@ pytestmark = [
         not (faults.is_root() and os.path.exists("/dev/fuse") and has_loop_devices()),
         reason="needs root, /dev/fuse and loop devices, for hosts with disks",
     ),
-    pytest.mark.rotates(1, "plays rounds of faults"),
+    pytest.mark.rotates(4, "plays rounds of faults"),
 ]
 
 

@@ -18,7 +18,7 @@ from harness.streams import StreamReader
 
 pytestmark = [
     pytest.mark.always("stored data opens", only="today"),
-    pytest.mark.rotates(1, "opens the same data a year later"),
+    pytest.mark.rotates(3, "opens the same data a year later"),
 ]
 
 CENTURY_MS = 100 * 365 * 86_400_000
