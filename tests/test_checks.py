@@ -48,6 +48,7 @@ def test_a_change_to_everything_does_not_crowd_out_the_share():
     known = each_costs(plan.AFFECTED_MAX_S * 0.4)
     ran = chosen(CASES, 1, known, {case.file for case in CASES})
     assert [case.share == 1 for case in ran] == [True, True, True, False, False]
+    assert chosen(CASES, 1, {}, {"test_1.py"}) == chosen(CASES, 1)
 
 
 def test_parts_hold_each_test_once_and_take_an_hour_at_most():

@@ -52,6 +52,9 @@ def share(cases: list[Case], costs: Costs, landing: int, affected: set[str]) -> 
     spent_s = 0.0
     # The cheapest first, to cover the most files. A build or an empty machine takes too long to wait for.
     for batch in reversed(batches([case for case in others if not case.needs and not case.alone], costs)):
+        # Without a measurement, nothing says that it fits.
+        if any(cost_of(case, costs) is UNMEASURED for case in batch):
+            continue
         spent_s += estimate_s(batch, costs)
         if spent_s <= AFFECTED_MAX_S:
             extra.append(batch)
