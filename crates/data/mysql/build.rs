@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use compile::compile;
 
-/// What MySQL's and MariaDB's servers get, and what is missing without.
+/// The server modules of MySQL and MariaDB, each with the effect of its absence.
 const MODULES: [(&str, &str); 7] = [
     (
         "mariadb/quorate_limits",
