@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
+use quorate_base::Boxed;
 use quorate_region::transport::Caller;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
@@ -190,13 +191,14 @@ impl Host {
     ///
     /// # Errors
     /// `Unavailable` when the group runs here already, or its log or machine cannot be read.
-    pub async fn start_group(
+    pub fn start_group(
         self: &Arc<Self>,
         id: GroupId,
         machine: Arc<dyn DurableMachine>,
         origin: Option<Origin>,
-    ) -> Result<HostedGroup, GroupError> {
-        self.start(id, machine, origin, None).await
+    ) -> Boxed<'_, Result<HostedGroup, GroupError>> {
+        // Boxed, or each caller's crate would compile all of Raft again.
+        Box::pin(self.start(id, machine, origin, None))
     }
 
     /// As `start_group`, for a group whose machine was made with a state, the same at all of these voters: as by a split
@@ -205,14 +207,14 @@ impl Host {
     ///
     /// # Errors
     /// As `start_group`.
-    pub async fn start_born_group(
+    pub fn start_born_group(
         self: &Arc<Self>,
         id: GroupId,
         machine: Arc<dyn DurableMachine>,
         origin: Origin,
-    ) -> Result<HostedGroup, GroupError> {
+    ) -> Boxed<'_, Result<HostedGroup, GroupError>> {
         let birth = Mark::of_birth(&origin.voters);
-        self.start(id, machine, Some(origin), Some(birth)).await
+        Box::pin(self.start(id, machine, Some(origin), Some(birth)))
     }
 
     async fn start(

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use quorate_base::NodeId;
+use quorate_base::{Boxed, NodeId};
 
 use super::duplex;
 use super::link::{AskError, Connected, Link};
@@ -171,7 +171,16 @@ impl Caller {
         peer
     }
 
-    async fn connect(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Connected> {
+    /// Boxed, or each crate that makes a call would compile TLS and the link again.
+    fn connect<'a>(
+        &'a self,
+        node: &'a NodeId,
+        address: SocketAddr,
+    ) -> Boxed<'a, std::io::Result<Connected>> {
+        Box::pin(self.open_link(node, address))
+    }
+
+    async fn open_link(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Connected> {
         let name = ServerName::try_from(node_name(node)).map_err(std::io::Error::other)?;
         let stream = duplex::prepare(TcpStream::connect(address).await?)?;
         let stream = self.tls.connect(name, stream).await?;
