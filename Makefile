@@ -21,7 +21,7 @@ CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(PYTHON) -m checks $(
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
 .PHONY: help up build packed deb archive image clean test share test-all costs quick lint unit integration released \
-	previous landing build-tests always rotating staged-share install applications roots engine-roots prefixes \
+	previous landing build-tests always rotating staged-share install applications installed roots engine-roots prefixes \
 	clippy tidy tidy-rust tidy-scripts
 
 help:
@@ -126,6 +126,9 @@ install:
 applications:
 	cargo build --quiet --locked --manifest-path examples/caches/Cargo.toml --target-dir $(TARGET)/examples
 	cargo build --quiet --locked --manifest-path tests/rust-sdk/Cargo.toml --target-dir $(TARGET)/rust-sdk
+
+installed:
+	@scripts/installed $(abspath $(TARGET))/installed
 
 # A Debian for the tests of package and image.
 roots: engine-roots

@@ -54,7 +54,7 @@ NOT_RUN = {
     ("docs/install.md", "The service"): "it needs systemd; test_package.py boots one",
     ("docs/install.md", "The tarball"): "it writes to /usr/local; test_archive.py unpacks elsewhere",
     ("docs/install.md", "The container image"): "it needs Docker; test_image.py runs the image without it",
-    ("docs/install.md", "From source"): "URL is a placeholder; test_cargo_install.py fills it in",
+    ("docs/install.md", "From source"): "URL is a placeholder; scripts/installed fills it in",
     ("docs/kubernetes.md", "Upgrade"): "the image is a placeholder; test_kubernetes.py runs the script",
 }
 RUN_HERE = set()
