@@ -81,7 +81,7 @@ quick: landing $(VENV)/ready ## What the present change most likely breaks, in t
 lint: tidy clippy ## Formatting, clippy with warnings denied, ruff, mypy, eslint, tsc, shellcheck, the repository's own rules.
 
 unit: ## The tests of the crates.
-	@scripts/unit
+	@QUORATE_VOLUME_FS_PATH="$(abspath $(TARGET))/engine-roots/mysql-8.4/bin:$$PATH" scripts/unit
 
 test-%: ## The tests of one crate: `make test-rds`, `make test-control`.
 	@if cargo nextest --version >/dev/null 2>&1; then cargo nextest run --package quorate-$*; \
@@ -134,17 +134,17 @@ installed:
 roots: engine-roots
 	@scripts/debian-root $(TARGET)/debian-root
 
-# Engines of another release of Debian, which some tests add to regions: tests themselves reach no network.
+# Engines that this Debian lacks, which some tests add to regions: tests themselves reach no network.
 engine-roots:
 	@scripts/engine-root $(TARGET)/engine-roots/trixie trixie \
 		postgresql-17,mariadb-server,mariadb-backup,redis-server,valkey-server,memcached
 	@scripts/engine-root $(TARGET)/engine-roots/sid sid mysql-server-core,mysql-client-core
 	@scripts/engine-root $(TARGET)/engine-roots/sid-postgres sid postgresql-18
+	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.4 mysql-server=8.4 mysql-client=8.4
 
 # Engines, extensions and a Kubernetes that only rotating tests run.
 prefixes:
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.0 mysql-server=8.0 mysql-client=8.0
-	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.4 mysql-server=8.4 mysql-client=8.4
 	@scripts/engine-prefix $(TARGET)/engine-roots/valkey-9.1 valkey-server=9.1
 	@scripts/engine-prefix $(TARGET)/engine-roots/redis-8.8 redis-server=8.8
 	@scripts/engine-prefix $(TARGET)/engine-roots/kubernetes kubernetes=1.34 etcd

@@ -1,5 +1,5 @@
 //! MariaDB on a mounted file system, and after crashes of it, with pages written once: no crash may leave half of one. The same
-//! with MySQL, where PATH leads to one.
+//! with MySQL, where PATH leads to one. `QUORATE_VOLUME_FS_PATH` replaces PATH.
 //!
 //! `QUORATE_VOLUME_FS_ROUNDS` says how many crashes are tried (2 when it is absent), `QUORATE_VOLUME_FS_SECONDS` for how long each of them is
 //! written to (2).
@@ -84,12 +84,14 @@ const MYSQL: Program = Program {
 /// Those of the two that can be run here.
 fn installed() -> Vec<Program> {
     let is_there = |program: &Program| {
-        let told = Command::new(program.server).arg("--version").output();
-        let told = told.map(|told| String::from_utf8_lossy(&told.stdout).contains("MariaDB"));
-        let found = told.is_ok_and(|is_mariadb| is_mariadb == (program.server == MARIADB.server))
-            && nix::unistd::geteuid().is_root();
+        let version = command(program.server).arg("--version").output().unwrap();
+        let is_mariadb = String::from_utf8_lossy(&version.stdout).contains("MariaDB");
+        let found = version.status.success() && is_mariadb == (program.server == MARIADB.server);
         if !found {
-            println!("left out: needs root and {}", program.server);
+            println!(
+                "left out: needs root, and a {} that other users can run",
+                program.server
+            );
         }
         found
     };
@@ -101,6 +103,9 @@ fn command(program: &str) -> Command {
     let user = [format!("--reuid={USER}"), format!("--regid={USER}")];
     command.args(user).arg("--clear-groups").arg(program);
     command.env("LC_ALL", "C").env("HOME", "/nonexistent");
+    if let Some(path) = std::env::var_os("QUORATE_VOLUME_FS_PATH") {
+        command.env("PATH", path);
+    }
     command.current_dir("/");
     command
 }
