@@ -147,9 +147,7 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
         let attempt = async {
             let address = address?;
             let limit = Duration::from_millis(config.connect_ms);
-            let stream = timeout(limit, TcpStream::connect(address));
-            let stream = stream.await.ok()?.ok()?;
-            tune(&stream, config, config.unacknowledged_ms).ok()?;
+            // The probe comes first: PostgreSQL refuses a connection that it accepted during recovery, even once that is over.
             let is_ready = match line.protocol {
                 EndpointProtocol::Postgres => {
                     let holds = timeout(limit, slot.readiness.holds(address)).await;
@@ -157,7 +155,13 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
                 }
                 EndpointProtocol::Opaque | EndpointProtocol::Memcached => true,
             };
-            is_ready.then_some((stream, address))
+            if !is_ready {
+                return None;
+            }
+            let stream = timeout(limit, TcpStream::connect(address));
+            let stream = stream.await.ok()?.ok()?;
+            tune(&stream, config, config.unacknowledged_ms).ok()?;
+            Some((stream, address))
         };
         let connected = tokio::select! {
             connected = attempt => connected,

@@ -357,6 +357,23 @@ async fn an_endpoint_that_goes_cuts_its_connections_and_frees_its_port() {
 }
 
 #[tokio::test]
+async fn a_session_connects_only_after_postgresql_has_recovered() {
+    const RECOVERING: &[u8] = b"E\0\0\0\x0cC57P03\0\0";
+    const ASKS_FOR_PASSWORD: &[u8] = b"R\0\0\0\x17";
+    const SSL_REQUEST: &[u8] = &[0, 0, 0, 8, 4, 210, 22, 47];
+    let world = world(|c| c.connect_ms = 20_000, None);
+    let (port, database) = world.endpoint(EndpointProtocol::Postgres).await;
+    let mut client = client(port).await;
+    client.write_all(SSL_REQUEST).await.unwrap();
+    for answer in [RECOVERING, ASKS_FOR_PASSWORD] {
+        let mut probe = accepted(&database).await;
+        expect(&mut probe, GREETING).await;
+        probe.write_all(answer).await.unwrap();
+    }
+    expect(&mut accepted(&database).await, SSL_REQUEST).await;
+}
+
+#[tokio::test]
 async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
     let (tell, mut told) = mpsc::unbounded_channel();
     let world = world(|_| {}, Some(Arc::new(Cancels(tell))));
