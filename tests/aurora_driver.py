@@ -3,13 +3,15 @@
 Its plugin asks the cluster who its members are, and finds them by their names. Prints the writers before and after.
 """
 
+import faulthandler
+import logging
 import os
 import sys
 import time
 
 import boto3
 import psycopg
-from aws_advanced_python_wrapper import AwsWrapperConnection
+from aws_advanced_python_wrapper import AwsWrapperConnection, release_resources
 from aws_advanced_python_wrapper.errors import FailoverSuccessError
 
 WITHIN_S = 60
@@ -40,9 +42,17 @@ def main(host, ca_file, members, plugin):
         except FailoverSuccessError:
             cursor = connection.cursor()
             cursor.execute("insert into kept values (2)")
-            print(before, writer(cursor))
+            print(before, writer(cursor), flush=True)
             return
     sys.exit("the driver saw no failover")
 
 
-main(*sys.argv[1:])
+# A driver that hangs shows what it knew of the cluster, and where it waits.
+logging.basicConfig(format="%(asctime)s %(message)s")
+logging.getLogger("aws_advanced_python_wrapper").setLevel(logging.DEBUG)
+faulthandler.dump_traceback_later(WITHIN_S + 30, exit=True)
+try:
+    main(*sys.argv[1:])
+finally:
+    # Python waits for the driver's threads before it exits.
+    release_resources()

@@ -30,6 +30,10 @@ def test_awss_driver_follows_a_failover(host, plugin):
     told = lambda: clusters.describe(name)["Endpoint"]
     until(lambda: told().endswith(".rds.internal"), TOLD_S, "the name is told")
     clusters.wait_running(name)
+    # The plugin only tries the readers that it saw before the failover.
+    writer = clusters.database(name)
+    writer.parameters["hostaddr"] = host.run("getent", "hosts", told()).split()[0]
+    until(lambda: writer.one("select count(*) from aurora_replica_status()") == 2, TOLD_S, "the reader is listed")
     members = told().replace(f"{name}.cluster-", "?.")
     env = {**host.region.env(), "MASTER": MASTER, "PASSWORD": PASSWORD}
     ca_file = host.region.ca_file()
