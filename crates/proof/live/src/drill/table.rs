@@ -255,8 +255,17 @@ impl DrillTable for LiveTable {
                 .catalog()
                 .list::<quorate_dynamodb::model::TableRecord>()
                 .await?;
-            let leader = self.calls.leader_of(&self.name).await?;
-            Ok(leader.context("no replica leads")?.zone())
+            // One poll can meet an election, or a leader that is too busy to answer in time.
+            let deadline = tokio::time::Instant::now() + TIMEOUT;
+            loop {
+                if let Some(leader) = self.calls.leader_of(&self.name).await? {
+                    return Ok(leader.zone());
+                }
+                if tokio::time::Instant::now() >= deadline {
+                    bail!("no replica of {} leads after {TIMEOUT:?}", self.name);
+                }
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
         })
     }
 
