@@ -143,7 +143,7 @@ engine-roots:
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.4 mysql-server=8.4 mysql-client=8.4
 
 # Engines, extensions and a Kubernetes that only rotating tests run.
-prefixes:
+prefixes: engine-roots
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.0 mysql-server=8.0 mysql-client=8.0
 	@scripts/engine-prefix $(TARGET)/engine-roots/valkey-9.1 valkey-server=9.1
 	@scripts/engine-prefix $(TARGET)/engine-roots/redis-8.8 redis-server=8.8
