@@ -78,6 +78,10 @@ pub(super) async fn look(hub: Arc<Hub>, poison: Arc<Poison>) {
         groups = hub.registry.len();
         skips = (groups / GROUPS_PER_SKIP).min(SKIPS_MAX);
         for cell in hub.registry.all() {
+            if cell.log.is_vote_settling(now) {
+                skips = 0;
+                continue;
+            }
             let action = {
                 let mut look = cell.look.lock().expect("no holder panics");
                 let action = look.look(now, |id: VoterId| heard.get(&id).copied());

@@ -19,10 +19,12 @@ use super::codec::{DecodeError, Kind, decode, encode, entry_key, meta_key};
 use super::writer::{SharedLog, Write};
 use crate::host::blocking;
 use crate::host::clock::Moment;
-use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX};
+use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, VOTE_TIMEOUT_MS};
 use crate::host::guard::Guard;
 use crate::host::types::{Entry, GroupId, LogId, SnapshotMeta, StorageError, Types, Vote};
 use crate::types::VoterId;
+
+const VOTE_SETTLES_MAX: Duration = Duration::from_millis(VOTE_TIMEOUT_MS);
 
 /// A group's entries, vote and promises. Cheap to clone.
 #[derive(Clone)]
@@ -41,6 +43,7 @@ struct State {
     purged: Option<LogId>,
     last: Option<LogId>,
     appended_at: Moment,
+    vote_settles_at: Moment,
 }
 
 /// Why an entry cannot be read.
@@ -93,6 +96,7 @@ impl GroupLog {
                 purged,
                 last,
                 appended_at: now,
+                vote_settles_at: now,
             })),
             flushed: Arc::new(watch::Sender::new(flushed)),
         })
@@ -110,6 +114,11 @@ impl GroupLog {
     /// The highest vote that is saved.
     pub(crate) fn vote(&self) -> Vote {
         self.state().vote.unwrap_or_default()
+    }
+
+    /// Whether the last vote may still be on its way through the disks. Another election would void it.
+    pub(crate) fn is_vote_settling(&self, now: Moment) -> bool {
+        now < self.state().vote_settles_at
     }
 
     /// Whether a vote was ever saved: before the first one the group has no leader.
@@ -358,6 +367,8 @@ impl RaftLogStorage<Types> for GroupLog {
             }
             tokio::time::sleep(wait.max(Duration::from_millis(1))).await;
         }
+        let began = Moment::now();
+        self.state().vote_settles_at = began + VOTE_SETTLES_MAX;
         self.shared
             .write(self.group, Write::Meta(Kind::Vote, encode(vote)))
             .map_err(|e| unwritable(&e))?;
@@ -365,7 +376,10 @@ impl RaftLogStorage<Types> for GroupLog {
             .barrier(self.group)
             .await
             .map_err(|e| unwritable(&e))?;
-        self.state().vote = Some(*vote);
+        let (mut state, now) = (self.state(), Moment::now());
+        state.vote = Some(*vote);
+        // The other side saves it too, and then the winner saves its victory.
+        state.vote_settles_at = now + (now.since(began) * 2).min(VOTE_SETTLES_MAX);
         Ok(())
     }
 
