@@ -105,6 +105,7 @@ impl Driven for Member {
                 _ = engine.process().exited() => {}
                 () = self.vigil.stirred() => {}
                 _ = self.turns.changed() => {}
+                () = self.host.fence_poll_due() => {}
                 () = self.host.lease.polling().alerted() => {}
             },
             None => std::future::pending().await,

@@ -87,6 +87,8 @@ pub struct AgentHost {
     elected: Mutex<BTreeMap<String, (SocketAddr, Watched)>>,
     /// Rings when one of them names another primary.
     pub(crate) turns: watch::Sender<()>,
+    /// When a replica of this zone was last fenced.
+    pub(crate) fenced_at: watch::Sender<Option<std::time::Instant>>,
     disk_timeline: AtomicU64,
 }
 
@@ -115,6 +117,7 @@ impl AgentHost {
             installs: RwLock::new(Arc::new(installs)),
             elected: Mutex::default(),
             turns: watch::Sender::default(),
+            fenced_at: watch::Sender::default(),
             disk_timeline: AtomicU64::default(),
         }
     }

@@ -8,7 +8,7 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 use quorate_base::Epoch;
-use quorate_control::{Progress, Stored};
+use quorate_control::{Progress, QUEUED, Stored};
 use quorate_engines::redis::{RedisPaths, ServerInfo};
 use quorate_engines::{EngineError, ExitKind};
 use quorate_folders::FolderSeal;
@@ -241,6 +241,14 @@ impl Member {
             MemberStep::Start(primary) => {
                 if let Some(why) = self.pauses(&cache.record, record)? {
                     self.tell(shard, EngineState::Down, Some(why));
+                    return Ok(Progress::Waiting);
+                }
+                let is_restart = primary.is_some() && record.state == MemberState::Running;
+                if is_restart
+                    && self.down_since.elapsed()
+                        < self.host.lease.polling().restart_delay(&self.root)
+                {
+                    self.tell(shard, EngineState::Down, Some(QUEUED.to_owned()));
                     return Ok(Progress::Waiting);
                 }
                 if self.sees_the_past(cache, shard).await {

@@ -5,7 +5,7 @@
 //! does not stop them all. A member's driver lifts the fence when the engine gets another role or primary.
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
@@ -15,8 +15,22 @@ use crate::model::{Cache, Shard};
 const FENCED_FOR: Duration = Duration::from_secs(4);
 /// A busy replica must not hold up the failover.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(50);
 
 impl AgentHost {
+    /// Waits until it is time to see whether a fence can be lifted. While it holds, a new primary has the only copy of some writes.
+    pub(crate) async fn fence_poll_due(&self) {
+        let is_fenced = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < FENCED_FOR);
+        drop(
+            self.fenced_at
+                .subscribe()
+                .wait_for(is_fenced)
+                .await
+                .expect("the sender is in `self`"),
+        );
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+
     /// Fences this zone's replicas of a silent primary, or renews their fence.
     pub(super) async fn fence_replicas(&self, cache: &Cache, shard: &Shard, primary: SocketAddr) {
         let zone = self.config.node.zone();
@@ -46,6 +60,7 @@ impl AgentHost {
         // One without a link is fenced too: it connects as soon as the primary resumes.
         if link.is_some_and(|link| link.primary == Some(primary)) {
             client.pause_writes(FENCED_FOR).await?;
+            self.fenced_at.send_replace(Some(Instant::now()));
         }
         Ok(())
     }
