@@ -254,7 +254,7 @@ impl RunningPostgres {
                     waited_ms: millis(within),
                 });
             }
-            tokio::time::sleep(LOOK_PAUSE_MIN).await;
+            tokio::time::sleep((since.elapsed() / 5).clamp(LOOK_PAUSE_MIN, LOOK_PAUSE_MAX)).await;
         }
         let mut held = self.config.lock().await;
         let mut config = held.clone();

@@ -21,7 +21,7 @@ use super::storage::Storage;
 /// Time between two words on how the volume stands.
 const TELL_EVERY: Duration = Duration::from_millis(500);
 /// Time between two looks at the node.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How long the end of a killed node may take to reach standard input.
 const END_WITHIN: Duration = Duration::from_secs(1);
 
