@@ -1,6 +1,7 @@
 """A region that stops, in order or not, comes back with its caches."""
 
 import re
+import shutil
 import signal
 
 import pytest
@@ -152,3 +153,28 @@ def stop_node(region, zone):
     until(lambda: not processes.runs(pid), 60, f"{node} has stopped")
     # `quorate up` would start it again after a second.
     region.zone("kill", zone)
+
+
+def test_a_sentinel_that_lost_its_disk_is_found_again_and_is_not_ahead(region, caches, made, whole):
+    """One with a later epoch would ignore the others' election, and win a second one."""
+
+    def configurations():
+        return [file.read_text() for file in region.data.glob("regions/*/nodes/*/caches/sentinel/**/*.conf")]
+
+    def epochs():
+        return [int(epoch) for epoch in re.findall(r'current-epoch"? "?(\d+)', "".join(configurations()))]
+
+    caches.api.test_failover(ReplicationGroupId="slots", NodeGroupId="0001")
+    caches.wait_group("slots")
+    stop_node(region, "us-east-1c")
+    (folder,) = region.data.glob("regions/*/nodes/us-east-1c-1/caches/sentinel")
+    shutil.rmtree(folder)
+    region.zone("start", "us-east-1c")
+
+    def all_know_each_other():
+        said = "".join(configurations())
+        ports = re.findall(r'(?m)^port "?(\d+)', said)
+        return len(ports) == 3 and sorted(re.findall(r"known-sentinel plain \S+ (\d+)", said)) == sorted(ports * 2)
+
+    until(all_know_each_other, 60, "each Sentinel knows where the others are")
+    assert sorted(epochs())[1] == max(epochs())

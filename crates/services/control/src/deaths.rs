@@ -142,17 +142,19 @@ async fn watch(
     }
 }
 
-/// Whether a node's process answers within this time.
+/// Whether a node's process answers within this time, and takes new connections. Without those, a closed port of its host looks
+/// like a busy one.
 pub async fn answers(
     caller: &Caller,
     node: &NodeId,
     address: SocketAddr,
     within: Duration,
 ) -> bool {
-    caller
-        .call::<_, ()>(node, address, STAYS, &0_u64, within)
-        .await
-        .is_ok()
+    let (answer, connection) = tokio::join!(
+        caller.call::<_, ()>(node, address, STAYS, &0_u64, within),
+        timeout(within, TcpStream::connect(address))
+    );
+    answer.is_ok() && matches!(connection, Ok(Ok(_)))
 }
 
 /// Whether the host says that no process listens there.

@@ -19,6 +19,7 @@ use quorate_engines::sentinel::{
 use crate::agent::driver::StepError;
 use crate::agent::election::Election;
 use crate::agent::host::AgentHost;
+use crate::agent::sentinel::others::introduce;
 use crate::agent::silence::Gone;
 use crate::decide::successor::{is_blind, primary_to_watch, quorum};
 use crate::model::{Cache, Desired, Shard, ShardNumber, Watched};
@@ -49,6 +50,7 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
         running: None,
         events: None,
         watching: BTreeMap::new(),
+        others: Vec::new(),
     };
     loop {
         bell.mark_unchanged();
@@ -96,6 +98,8 @@ pub(super) struct Keeper {
     news_at: Instant,
     /// The caches that the Sentinel was told to watch, by name.
     watching: BTreeMap<String, Told>,
+    /// The other Sentinels, as it was last told of them.
+    others: Vec<(String, SocketAddr)>,
 }
 
 /// A cache as its Sentinel was told of it.
@@ -129,7 +133,9 @@ impl Keeper {
             if wanted.is_empty() {
                 return self.release().await;
             }
-            self.running = Some(self.start().await?);
+            // No further than the others: one that is ahead ignores their election, and wins a second one beside it.
+            let epoch = wanted.values().map(|wanted| wanted.elected).max();
+            self.running = Some(self.start(epoch.unwrap_or(0)).await?);
         }
         if let (Some(sentinel), None) = (&self.running, &self.events) {
             self.events = Some(sentinel.events().await?);
@@ -179,7 +185,14 @@ impl Keeper {
             self.host.forget_election(&master.name);
         }
         let own = sentinel.client();
-        self.host.introduce_others(own, self.tls, &masters).await?;
+        // One that has lost its disk returns on another port.
+        let others = self.host.other_sentinels(self.tls)?;
+        for master in &masters {
+            if others != self.others || usize::from(master.other_sentinels) < others.len() {
+                introduce(own, master, &others).await?;
+            }
+        }
+        self.others = others;
         for master in &masters {
             if let Some(wanted) = wanted.get(&master.name)
                 && let Some(told) = self.watching.get_mut(&master.name)
@@ -187,7 +200,7 @@ impl Keeper {
                 if master.config_epoch < wanted.elected {
                     // The Sentinel switches as it would for another one's election, and tells its clients.
                     let news = WatchedMaster::told(&master.name, wanted.primary, wanted.elected);
-                    self.host.introduce_others(own, self.tls, &[news]).await?;
+                    introduce(own, &news, &self.others).await?;
                     told.elected = wanted.elected;
                 }
                 let seen = seen(master);
@@ -276,9 +289,7 @@ impl Keeper {
             sentinel.client().watch(&watching).await?;
             // Without the epoch it would go by what any other one says, also of a primary that was replaced.
             let known = WatchedMaster::told(name, wanted.primary, elected);
-            self.host
-                .introduce_others(sentinel.client(), self.tls, &[known])
-                .await?;
+            introduce(sentinel.client(), &known, &self.others).await?;
             let resource_id = wanted.cache.record.resource_id.clone();
             self.watching.insert(
                 name.clone(),

@@ -49,32 +49,32 @@ impl AgentHost {
         }))
     }
 
-    /// Tells this node's Sentinel of those that it does not know. They cannot hear of each other through a primary, because
-    /// its clients would hear that too.
-    pub(super) async fn introduce_others(
+    /// The ids and addresses of the other nodes' Sentinels.
+    pub(super) fn other_sentinels(
         &self,
-        own: &RedisClient,
         tls: RedisTls,
-        masters: &[WatchedMaster],
-    ) -> Result<(), StepError> {
+    ) -> Result<Vec<(String, SocketAddr)>, StepError> {
         let sentinels = self.catalog.view().list::<Sentinel>()?;
         let beside = sentinels
             .iter()
             .filter(|sentinel| sentinel.id != self.config.node.as_str());
-        let others: Vec<(String, SocketAddr)> = beside
+        Ok(beside
             .filter_map(|sentinel| {
                 let at = sentinel.record.place(tls == RedisTls::Only)?;
                 Some((sentinel_id(&sentinel.id, tls), at))
             })
-            .collect();
-        for master in masters {
-            if usize::from(master.other_sentinels) >= others.len() {
-                continue;
-            }
-            for (id, at) in &others {
-                own.introduce(master, id, *at).await?;
-            }
-        }
-        Ok(())
+            .collect())
     }
+}
+
+/// Tells a Sentinel of the others. They cannot hear of each other through a primary, because its clients would hear that too.
+pub(super) async fn introduce(
+    own: &RedisClient,
+    master: &WatchedMaster,
+    others: &[(String, SocketAddr)],
+) -> Result<(), StepError> {
+    for (id, at) in others {
+        own.introduce(master, id, *at).await?;
+    }
+    Ok(())
 }

@@ -13,7 +13,7 @@ use quorate_engines::sentinel::{RunningSentinel, SentinelConfig, SentinelServer}
 use crate::agent::driver::StepError;
 use crate::agent::marker::Marker;
 use crate::agent::sentinel::keeper::Keeper;
-use crate::model::{Cache, Sentinel, SentinelPasswords};
+use crate::model::{Sentinel, SentinelPasswords};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The record of the passwords that all Sentinels share.
@@ -21,7 +21,7 @@ pub(super) const PASSWORDS: &str = "region";
 
 impl Keeper {
     /// Starts the Sentinel on its folder, and tells the catalog where it listens.
-    pub(super) async fn start(&self) -> Result<RunningSentinel, StepError> {
+    pub(super) async fn start(&self, epoch: u64) -> Result<RunningSentinel, StepError> {
         let host = &self.host;
         let program = host.sentinel();
         let program = program.ok_or_else(|| {
@@ -48,17 +48,14 @@ impl Keeper {
             }
         };
         let listen = SocketAddr::new(host.config.engine_ip, port);
-        let caches = host.catalog.view().list::<Cache>()?;
-        let shards = caches
-            .iter()
-            .flat_map(|c| c.record.topology.shards.values());
+
         let config = SentinelConfig {
             identity: host.config.node.to_string(),
             listen,
             tls: self.tls,
             inner_password: passwords.inner,
             client_password: passwords.client.clone(),
-            epoch: shards.map(|shard| shard.elected).max().unwrap_or(0),
+            epoch,
         };
         let started = SentinelServer::new(program, paths)
             .start(config, START_TIMEOUT)
