@@ -442,10 +442,14 @@ async fn nobody_is_elected_while_a_lease_holds() {
     let trio = Trio::start(&world, 1, 0).await;
     trio.leader().await;
     for _ in 0..5 {
-        let leader = trio.leader().await;
-        let (next, group) = ((leader + 1) % 3, trio.group(leader).clone());
+        // The host that has just returned may still cause an election.
+        let (leader, permit) = eventually("a permit", || async {
+            let leader = trio.leader().await;
+            Some((leader, trio.group(leader).read_permit(CALL).await.ok()?))
+        })
+        .await;
+        let next = (leader + 1) % 3;
         let heir = trio.group(next).clone();
-        let permit = eventually("a permit", || async { group.read_permit(CALL).await.ok() }).await;
         world.isolate(leader);
         let elect = tokio::spawn(async move { heir.elect(Duration::from_secs(10)).await });
         let mut watch = trio.group(next).watch_leadership();
