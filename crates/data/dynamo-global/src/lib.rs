@@ -11,6 +11,7 @@ mod proposer;
 mod receive;
 mod round;
 mod send;
+mod slew;
 mod standing;
 mod strong;
 mod upkeep;

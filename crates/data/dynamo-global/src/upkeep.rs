@@ -10,6 +10,7 @@ use quorate_dynamo_store::{Plan, ShareEffect, Sharing, Span, Time};
 
 use crate::leader::{Leader, Trouble, carry_out};
 use crate::send::{Progress, Sender};
+use crate::slew::slew;
 use crate::strong::finish;
 
 /// Pause between two looks at plan and leadership.
@@ -58,7 +59,9 @@ pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), Troub
         }
         .run()
     }));
-    let work = async { tokio::try_join!(biased; senders, sweep(leader), finish_orphans(leader)) };
+    let work = async {
+        tokio::try_join!(biased; senders, sweep(leader), slew(leader), finish_orphans(leader))
+    };
     tokio::select! {
         biased;
         () = lasts => Ok(()),

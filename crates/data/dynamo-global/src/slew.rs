@@ -1,0 +1,40 @@
+//! Keeps a hybrid clock running that is ahead of real time, as after some host's clock was ahead.
+//!
+//! It would only count writes until real time has caught up, so the region with more writes would win, and not the later write.
+//! Every leader moves it at half speed instead. Rounds align the regions, and real time still catches up.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use quorate_dynamo_store::{ShareEffect, Time};
+
+use crate::leader::{Leader, Trouble, carry_out};
+
+/// Smaller leads are ordinary skew.
+const LEAD_MIN_MS: u64 = 1_000;
+const STEP_EVERY: Duration = Duration::from_millis(250);
+
+pub(crate) async fn slew(leader: &impl Leader) -> Result<(), Trouble> {
+    let (mut slewed_ms, mut stepped) = (0, Instant::now());
+    loop {
+        sleep(STEP_EVERY).await;
+        let elapsed = std::mem::replace(&mut stepped, Instant::now()).elapsed();
+        let sharing = leader.partition().sharing();
+        let clock_ms = sharing.clock.0 >> 16;
+        // A reading from elsewhere has had its step there. Another one would make the regions drive each other on.
+        slewed_ms = clock_ms.max(slewed_ms + elapsed.as_millis() as u64 / 2);
+        if sharing.plan.is_strong || clock_ms < leader.now_ms() + LEAD_MIN_MS {
+            slewed_ms = clock_ms;
+            continue;
+        }
+        carry_out(
+            leader,
+            ShareEffect::Settle {
+                clock: Time(slewed_ms << 16),
+                horizon: sharing.horizon,
+            },
+        )
+        .await?;
+    }
+}
