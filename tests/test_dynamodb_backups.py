@@ -143,6 +143,7 @@ def test_a_deleted_table_leaves_a_backup(api):
     assert not api.list_backups(TableName="gone")["BackupSummaries"]
     (left,) = api.list_backups(TableName="gone", BackupType="SYSTEM")["BackupSummaries"]
     assert left["BackupName"] == "gone$DeletedTableBackup"
+    assert api.describe_backup(BackupArn=left["BackupArn"])["BackupDescription"]["SourceTableDetails"]["ItemCount"] == 1
     assert left["BackupExpiryDateTime"].timestamp() - left["BackupCreationDateTime"].timestamp() == 35 * 86_400
     assert error_of(api.delete_backup, BackupArn=left["BackupArn"])[0] == "ValidationException"
     restore(api, left["BackupArn"], "gone")

@@ -352,6 +352,7 @@ def test_the_older_parameters_query_and_scan(api):
         ConsistentRead=True,
     )
     assert answer["Items"] == [{"n": {"N": "4"}}, {"n": {"N": "6"}}]
+    assert "Empty attribute name" in refused(api.scan, TableName="main", AttributesToGet=[""])
     answer = api.scan(
         TableName="main",
         ScanFilter={

@@ -277,6 +277,8 @@ def test_exports_and_imports_use_the_buckets_of_the_other_side(beside):
     files = [found["Key"] for found in s3.list_objects_v2(Bucket="files")["Contents"] if "/data/" in found["Key"]]
     assert any(b"one" in gzip.decompress(s3.get_object(Bucket="files", Key=key)["Body"].read()) for key in files)
     table = {"KeySchema": keys("pk"), "AttributeDefinitions": definitions(pk="S"), "BillingMode": "PAY_PER_REQUEST"}
+    # It is no valid path, and lies beside the prefix.
+    s3.put_object(Bucket="files", Key=files[0].partition("/data/")[0] + "/logs//old", Body=b"")
     api.import_table(
         S3BucketSource={"S3Bucket": "files", "S3KeyPrefix": files[0].rpartition("/")[0]},
         InputFormat="DYNAMODB_JSON",

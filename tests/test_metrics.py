@@ -136,7 +136,7 @@ def test_a_table_reports_what_its_client_counted(region):
                 throttled[side] += 1
     error_of(api.get_item, TableName="counted", Key={"other": {"S": "0"}})
     error_of(api.delete_item, TableName="counted", Key=key, ConditionExpression="attribute_not_exists(pk)")
-    table.sums_to("ConsumedWriteCapacityUnits", 41)
+    table.sums_to("ConsumedWriteCapacityUnits", 42)
     table.sums_to("ConsumedReadCapacityUnits", 10)
     table.sums_to("ConditionalCheckFailedRequests", 1)
     by.sums_to("ConsumedWriteCapacityUnits", 40)

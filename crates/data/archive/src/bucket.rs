@@ -8,9 +8,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::TryStreamExt;
+use futures_util::stream::{self, BoxStream};
+use object_store::aws::AmazonS3;
+use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as Key;
-use object_store::{ObjectStore, ObjectStoreExt, StaticCredentialProvider, WriteMultipart};
+use object_store::{
+    ObjectMeta, ObjectStore, ObjectStoreExt, StaticCredentialProvider, WriteMultipart,
+};
 use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
 use crate::archive::{open_bucket, unsigned_bucket};
@@ -30,6 +35,8 @@ pub fn is_bucket_name(text: &str) -> bool {
 /// One bucket.
 pub struct Bucket {
     store: Box<dyn ObjectStore>,
+    /// The same store, unless that is a folder.
+    server: Option<AmazonS3>,
     name: String,
 }
 
@@ -44,7 +51,7 @@ pub struct BucketServer {
 }
 
 impl BucketServer {
-    fn open(&self, name: &str) -> object_store::Result<impl ObjectStore + use<>> {
+    fn open(&self, name: &str) -> object_store::Result<AmazonS3> {
         let config = S3Config {
             bucket: name.to_owned(),
             region: self.region.clone(),
@@ -112,13 +119,13 @@ impl Archive {
     /// [`ArchiveError::NoBucket`]; else as [`Archive::open`].
     pub fn bucket(&self, name: &str) -> Result<Bucket, ArchiveError> {
         let failed = ArchiveError::store(format!("opening the bucket {name}"));
-        let store: Box<dyn ObjectStore> = match (&self.bucket_server, self.config()) {
+        let server = match (&self.bucket_server, self.config()) {
             _ if !is_bucket_name(name) => {
                 return Err(ArchiveError::NoBucket {
                     place: name.to_owned(),
                 });
             }
-            (Some(server), _) => Box::new(server.open(name).map_err(failed)?),
+            (Some(server), _) => server.open(name).map_err(failed)?,
             (None, ArchiveConfig::Folder(archive)) => {
                 let folder = archive.join("buckets").join(name);
                 if !folder.is_dir() {
@@ -126,22 +133,24 @@ impl Archive {
                         place: format!("make the folder {}", folder.display()),
                     });
                 }
-                Box::new(
-                    LocalFileSystem::new_with_prefix(folder)
-                        .map_err(failed)?
-                        .with_fsync(true),
-                )
+                let store = LocalFileSystem::new_with_prefix(folder).map_err(failed)?;
+                return Ok(Bucket {
+                    store: Box::new(store.with_fsync(true)),
+                    server: None,
+                    name: name.to_owned(),
+                });
             }
             (None, ArchiveConfig::S3(own)) => {
                 let other = S3Config {
                     bucket: name.to_owned(),
                     ..own.clone()
                 };
-                Box::new(open_bucket(&other)?.build().map_err(failed)?)
+                open_bucket(&other)?.build().map_err(failed)?
             }
         };
         Ok(Bucket {
-            store,
+            store: Box::new(server.clone()),
+            server: Some(server),
             name: name.to_owned(),
         })
     }
@@ -154,7 +163,11 @@ impl Bucket {
     /// [`ArchiveError::NoBucket`], [`ArchiveError::BadName`], [`ArchiveError::TooLarge`]; or why it could not be asked.
     pub async fn list(&self, prefix: &str) -> Result<Vec<String>, ArchiveError> {
         let folder = parse(prefix.rsplit_once('/').map_or("", |(folder, _)| folder))?;
-        let (mut found, mut keys) = (self.store.list(Some(&folder)), Vec::new());
+        let mut found = match &self.server {
+            Some(server) => list_by_prefix(server, prefix),
+            None => self.store.list(Some(&folder)),
+        };
+        let mut keys = Vec::new();
         while let Some(object) = found
             .try_next()
             .await
@@ -214,6 +227,31 @@ impl Bucket {
         }
         ArchiveError::store(format!("{what} `{key}` in the bucket {}", self.name))(error)
     }
+}
+
+/// Listing the prefix's whole folder would fail on any key in it that is no valid path.
+fn list_by_prefix<'a>(
+    server: &'a AmazonS3,
+    prefix: &'a str,
+) -> BoxStream<'a, object_store::Result<ObjectMeta>> {
+    let pages = stream::try_unfold(
+        Some(PaginatedListOptions::default()),
+        move |next| async move {
+            let Some(options) = next else {
+                return object_store::Result::<_>::Ok(None);
+            };
+            let page = server.list_paginated(Some(prefix), options).await?;
+            let next = page.page_token.map(|token| PaginatedListOptions {
+                page_token: Some(token),
+                ..PaginatedListOptions::default()
+            });
+            Ok(Some((
+                stream::iter(page.result.objects.into_iter().map(Ok)),
+                next,
+            )))
+        },
+    );
+    Box::pin(pages.try_flatten())
 }
 
 fn parse(key: &str) -> Result<Key, ArchiveError> {

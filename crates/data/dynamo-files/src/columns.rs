@@ -111,6 +111,19 @@ impl<R: BufRead> Items for Rows<R> {
             Ok(row) if record.is_doubtful && row.len() != columns.len() => Err(String::from(
                 "The line follows a quote that is not closed, and does not have the header's columns",
             )),
+            // A cut file, or a line break in a field without quotes.
+            Ok(row)
+                if columns
+                    .iter()
+                    .skip(row.len())
+                    .any(|(name, _)| !name.is_empty()) =>
+            {
+                Err(format!(
+                    "The line has {} of the header's {} columns",
+                    row.len(),
+                    columns.len()
+                ))
+            }
             Ok(row) => item(columns, &row),
         };
         Ok(Some((record.line, found)))

@@ -58,6 +58,7 @@ fn keys(format: &Format, text: impl Into<Vec<u8>>) -> String {
 #[test]
 fn a_malformed_row_is_an_error_and_costs_no_other() {
     for (rows, found) in [
+        ("1,ring\n9\n2,\n3", "2:1 3:- 4:2 5:-"),
         ("1,\"open\n2,b\n3,c\n", "2:- 3:2 4:3"),
         ("1,\"open\n2,\"b\"\n3,c", "2:- 3:2 4:3"),
         ("1,\"open\n2,\"b\nb\"\n3,c", "2:- 3:2 5:3"),

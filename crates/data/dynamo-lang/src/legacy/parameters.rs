@@ -83,8 +83,11 @@ fn has_query_names(value_expressions: &[&str]) -> bool {
 /// `AttributesToGet`: top-level attributes.
 ///
 /// # Errors
-/// When a name stands there twice.
+/// When a name is empty, or stands there twice.
 pub fn attributes_to_get(names: &[String]) -> Result<Projection, ValidationError> {
+    if names.iter().any(String::is_empty) {
+        return Err(invalid("Empty attribute name"));
+    }
     names.iter().try_for_each(|name| check_name(name))?;
     let mut seen = std::collections::BTreeSet::new();
     match names.iter().find(|name| !seen.insert(name.as_str())) {

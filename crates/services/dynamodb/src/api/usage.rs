@@ -64,9 +64,11 @@ impl Usage {
                 self.count(Of::Operation(table, operation), "ThrottledRequests", 1.0)
             }
             (Some((table, _)), Some(error)) if error.code == "ConditionalCheckFailedException" => {
-                for metric in ["ConditionalCheckFailedRequests", WRITE_UNITS] {
-                    self.count(Of::Index(table, IndexNumber::TABLE), metric, 1.0);
-                }
+                self.count(
+                    Of::Index(table, IndexNumber::TABLE),
+                    "ConditionalCheckFailedRequests",
+                    1.0,
+                );
             }
             (_, Some(error)) if error.status.is_client_error() => {
                 self.count(Of::Region, "UserErrors", 1.0)

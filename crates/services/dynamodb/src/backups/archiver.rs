@@ -18,7 +18,8 @@ use crate::backups::records::{close, fix_moment, is_read};
 use crate::backups::site::Site;
 use crate::messages::{Answer, ChangeOp, Op};
 use crate::model::{
-    Backup, BackupKind, BackupState, Base, Chain, LogEnd, PartitionNumber, TableRecord, TableStatus,
+    Backup, BackupKind, BackupState, Base, Chain, IndexNumber, LogEnd, PartitionNumber,
+    TableRecord, TableStatus,
 };
 use crate::routing::{Destination, RouteError};
 
@@ -99,6 +100,7 @@ impl Archiver<'_> {
         {
             let last = Backup {
                 kind: BackupKind::OfDeleted,
+                final_size: Some(self.measure().await?),
                 moment: None,
                 table,
                 ..self.backup().clone()
@@ -109,6 +111,26 @@ impl Archiver<'_> {
             fix_moment(catalog, &self.site.calls, self.backup()).await?;
         }
         Ok(())
+    }
+
+    /// The table's items and bytes.
+    async fn measure(&self) -> Result<(u64, u64), JobError> {
+        let calls = &self.site.calls;
+        let route = calls
+            .table(&self.backup().table_name)?
+            .ok_or(JobError::Overtaken)?;
+        let (mut items, mut bytes) = (0, 0);
+        for partition in route.all(IndexNumber::TABLE) {
+            let Answer::Measured(measured) = calls
+                .repeat(&Destination::Partition(partition.number), Op::Measure)
+                .await?
+            else {
+                return Err(RouteError::unexpected().into());
+            };
+            items += measured.items;
+            bytes += measured.bytes;
+        }
+        Ok((items, bytes))
     }
 
     fn needs_base(&self) -> bool {

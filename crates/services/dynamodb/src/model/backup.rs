@@ -106,6 +106,9 @@ pub struct Backup {
     /// Its moment; of a continuous one, the first. None until every partition has the tap.
     pub(crate) moment: Option<UnixMillis>,
     pub(crate) chain: Chain,
+    /// Items and bytes of its table when that was deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) final_size: Option<(u64, u64)>,
     /// Why its last step failed.
     pub trouble: Option<String>,
 }
@@ -128,6 +131,7 @@ impl Backup {
             state: BackupState::Open,
             moment: None,
             chain: Chain::default(),
+            final_size: None,
             trouble: None,
         }
     }

@@ -13,6 +13,7 @@ use crate::api::error::ApiError;
 use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::capacity::{Consumed, Units};
 use crate::api::usage::{Of, READ_UNITS, WRITE_UNITS};
+use crate::messages::{Answer, NotWritten};
 use crate::model::{
     Billing, GlobalIndex, IndexNumber, IndexStatus, Projection, TableRecord, Throughput,
 };
@@ -133,6 +134,19 @@ impl Admitted {
             let limits = &context.region.limits;
             limits.settle(key, estimate, cost.millis());
         }
+    }
+}
+
+/// Counts the units of a write whose condition failed. They go by the size of the item that is there.
+pub(crate) fn count_failed_condition(context: &Context<'_>, record: &TableRecord, answer: &Answer) {
+    if let Answer::NotWritten(NotWritten::ConditionFailed { old }) = answer {
+        let units = Units::write(old.as_ref().map_or(1, item_bytes) as u64);
+        count(
+            context,
+            Of::Index(record.number, IndexNumber::TABLE),
+            WRITE_UNITS,
+            units,
+        );
     }
 }
 

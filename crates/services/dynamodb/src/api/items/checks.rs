@@ -48,16 +48,20 @@ pub(crate) fn get(input: &GetInput) -> Result<(), ApiError> {
         CAPACITY,
     );
     violations.required(&Place::of("Key"), input.key.as_ref());
-    if let Some(attributes) = &input.attributes_to_get {
+    attributes_to_get(&mut violations, input.attributes_to_get.as_deref(), 255);
+    violations.finish()
+}
+
+fn attributes_to_get(violations: &mut Violations, attributes: Option<&[String]>, max: usize) {
+    if let Some(attributes) = attributes {
         violations.size(
             &Place::of("AttributesToGet"),
             attributes.len(),
             1,
-            255,
+            max,
             || String::from("[]"),
         );
     }
-    violations.finish()
 }
 
 /// The model's constraints on `PutItem`, `DeleteItem` and `UpdateItem`.
@@ -116,6 +120,11 @@ pub(crate) fn search(input: &SearchInput) -> Result<(), ApiError> {
     ] {
         word(&mut violations, member, value.as_ref(), set);
     }
+    attributes_to_get(
+        &mut violations,
+        input.attributes_to_get.as_deref(),
+        usize::MAX,
+    );
     if let Some(index) = &input.index_name {
         violations.name(&Place::of("IndexName"), index);
         violations.length(&Place::of("IndexName"), index, 3, 255);

@@ -87,7 +87,9 @@ async fn write_item(context: &Context<'_>, bytes: &Bytes, verb: Verb) -> Result<
         write: Box::new(asked),
         images: wants_images,
     };
-    let answer = match context.region.calls.write(&to.into(), op).await? {
+    let answer = context.region.calls.write(&to.into(), op).await?;
+    admission::count_failed_condition(context, record, &answer);
+    let answer = match answer {
         Answer::Wrote(answer) => *answer,
         Answer::NotWritten(e) => return Err(refused_write(e, show_old)),
         _ => {

@@ -340,8 +340,9 @@ fn finish(
             },
             answer,
         ) => {
-            let answer = write.outcome(answer, show_old)?;
             let record = &write.table.table.record;
+            admission::count_failed_condition(context, record, &answer);
+            let answer = write.outcome(answer, show_old)?;
             let consumed = consumed(record, &answer);
             admitted.settle_write(context, record, &consumed);
             Ok((write.returned(answer).as_ref().map(item_value), consumed))

@@ -94,8 +94,9 @@ async fn write_item(
     let admitted = admission::write(context, &write.table, &write.op).await?;
     let calls = context.region.calls.clone();
     let answer = write.call(show_old).make(calls).await?;
-    let answer = write.outcome(answer, show_old)?;
     let record = &write.table.table.record;
+    admission::count_failed_condition(context, record, &answer);
+    let answer = write.outcome(answer, show_old)?;
     let consumed = consumed(record, &answer);
     admitted.settle_write(context, record, &consumed);
     Ok(Output {

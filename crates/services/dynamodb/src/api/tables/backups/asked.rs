@@ -137,13 +137,14 @@ pub(in crate::api::tables) async fn list(
     ))
 }
 
-/// Items and bytes, as of the newest base.
+/// Items and bytes, as of the deletion or else of the newest base.
 fn size(backup: &Backup) -> (u64, u64) {
-    backup
+    let of_base = backup
         .chain
         .bases
         .last()
-        .map_or((0, 0), |base| (base.items, base.bytes))
+        .map(|base| (base.items, base.bytes));
+    backup.final_size.or(of_base).unwrap_or_default()
 }
 
 fn details(context: &Context<'_>, backup: &Backup) -> Value {

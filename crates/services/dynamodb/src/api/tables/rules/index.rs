@@ -218,13 +218,19 @@ fn projection(request: &IndexRequest<'_>) -> Result<Projection, ApiError> {
         (Some("INCLUDE"), Some(names)) => {
             let mut included = BTreeSet::new();
             for name in names.iter().flatten() {
-                if !included.insert((*name).to_owned()) {
+                if !included.insert(name) {
                     return Err(ApiError::invalid(format_args!(
                         "Duplicate element in NonKeyAttributes: {name}"
                     )));
                 }
             }
-            Ok(Projection::Include(included.into_iter().collect()))
+            Ok(Projection::Include(
+                names
+                    .iter()
+                    .flatten()
+                    .map(|name| (*name).to_owned())
+                    .collect(),
+            ))
         }
         (Some("INCLUDE"), None) => Err(ApiError::invalid(
             "ProjectionType is INCLUDE, but NonKeyAttributes is not specified",

@@ -108,7 +108,7 @@ async fn a_table_is_described_as_it_was_asked_for() {
                 "IndexArn": format!("{arn}/index/global"),
                 "IndexStatus": "ACTIVE",
                 "KeySchema": keys("z b|a"),
-                "Projection": { "ProjectionType": "INCLUDE", "NonKeyAttributes": ["x", "y"] },
+                "Projection": { "ProjectionType": "INCLUDE", "NonKeyAttributes": ["y", "x"] },
                 "ProvisionedThroughput": provisioned(1, 2),
                 "WarmThroughput": warm(1, 2),
                 "IndexSizeBytes": 0,
