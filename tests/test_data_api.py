@@ -179,6 +179,17 @@ def test_a_transaction_that_lost_a_deadlock_is_not_reported_as_committed(data):
         assert list(pool.map(cross, [0, 1])).count("Transaction Committed") == 1
 
 
+def test_any_error_that_rolls_back_ends_the_transaction_and_no_other_does(mysql):
+    mysql.run("insert into marks values (700)")
+    inside = mysql.begin(701)
+    assert "Duplicate" in mysql.error("insert into marks values (701)", **inside)
+    mysql.run("set innodb_snapshot_isolation = on", **inside)
+    mysql.run("select * from marks", **inside)
+    mysql.run("delete from marks where n = 700")
+    assert "1020" in mysql.error("delete from marks where n = 700", **inside)
+    assert error_of(mysql.api.commit_transaction, **inside)[0] == "TransactionNotFoundException"
+
+
 def test_a_batch_is_applied_whole_or_not_at_all(data):
     batch = data.at | {"database": "shop", "sql": "insert into marks values (:n)"}
     sets = [named(n=n) for n in range(1000, 1200)]

@@ -14,12 +14,15 @@ pub(crate) struct Statement {
     names: Vec<String>,
     /// Whether anything follows a semicolon.
     pub(crate) goes_on: bool,
+    /// Whether its rows are those that it wrote. A `RETURNING` in parentheses belongs to another statement.
+    pub(crate) is_returning: bool,
 }
 
 impl Statement {
     pub(crate) fn of(sql: &str, dialect: Dialect) -> Statement {
         let (mut statement, mut numbers) = (Statement::default(), HashMap::new());
         let (mut rest, mut before) = (sql, "");
+        let (mut depth, mut writes) = (0, false);
         while !rest.is_empty() {
             let (token, after) = rest.split_at(token_length(rest, dialect));
             // A colon right behind a word belongs to a slice of an array, or to a label.
@@ -27,6 +30,10 @@ impl Statement {
                 .strip_prefix(':')
                 .filter(|name| name.starts_with(is_word) && !before.ends_with(is_word));
             match (name, dialect) {
+                // The driver would take the word after a label for a parameter.
+                (None, Dialect::Mysql) if token.starts_with(':') && token.ends_with(is_word) => {
+                    statement.text.extend([": ", &token[1..]])
+                }
                 (None, _) => statement.text.push_str(token),
                 (Some(name), Dialect::Mysql) => {
                     statement.names.push(name.to_owned());
@@ -40,6 +47,10 @@ impl Statement {
                     statement.text.push_str(&format!("${number}"));
                 }
             }
+            depth += i32::from(token == "(") - i32::from(token == ")");
+            let is = |word: &str| depth == 0 && token.eq_ignore_ascii_case(word);
+            writes |= ["insert", "update", "delete", "merge"].into_iter().any(is);
+            statement.is_returning |= writes && is("returning");
             statement.goes_on |= token == ";" && !after.trim_start().is_empty();
             (rest, before) = (after, token);
         }
@@ -146,7 +157,11 @@ mod tests {
                 .flat_map(|_| letters.chars().choose(&mut chance))
                 .collect();
             let statement = Statement::of(&sql, dialect);
-            assert_eq!(statement.text == sql, statement.names.is_empty(), "{sql}");
+            assert_eq!(
+                statement.text.replace(' ', "") == sql.replace(' ', ""),
+                statement.names.is_empty(),
+                "{sql}"
+            );
         }
     }
 
@@ -168,6 +183,29 @@ mod tests {
             assert_eq!(
                 statement.bind(&given[..1]).unwrap_err(),
                 Refusal::BadRequest("Cannot find parameter: id2".into())
+            );
+        }
+    }
+
+    #[test]
+    fn a_label_is_set_apart_from_its_block() {
+        assert_eq!(Statement::of("body:begin", Mysql).text, "body: begin");
+    }
+
+    #[test]
+    fn only_a_write_returns_the_rows_that_it_changed() {
+        for (sql, is_returning) in [
+            ("with a as (select 1) delete from t RETURNING *", true),
+            ("select 'update returning' as returning", false),
+            (
+                "with a as (delete from t returning *) select count(*) from a",
+                false,
+            ),
+        ] {
+            assert_eq!(
+                Statement::of(sql, Postgres).is_returning,
+                is_returning,
+                "{sql}"
             );
         }
     }

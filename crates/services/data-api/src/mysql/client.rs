@@ -1,8 +1,9 @@
 //! The connection, its statements and its errors.
 
 use async_trait::async_trait;
+use mysql_async::consts::StatusFlags;
 use mysql_async::prelude::{Protocol, Queryable};
-use mysql_async::{Conn, DriverError, Error, OptsBuilder, QueryResult, SslOpts};
+use mysql_async::{Conn, Error, OptsBuilder, QueryResult, SslOpts};
 
 use super::values::{cell, column, value};
 use crate::placeholders::Statement;
@@ -15,7 +16,11 @@ const SYNTAX_ERROR: u16 = 1064;
 const DEADLOCK: u16 = 1213;
 const NOT_PREPARABLE: u16 = 1295;
 
-struct Mysql(Conn);
+struct Mysql {
+    connection: Conn,
+    /// Whether the server had a transaction open after the last statement.
+    has_transaction: bool,
+}
 
 async fn dial(login: &Login) -> Result<Conn, Refusal> {
     let writer = &login.writer;
@@ -43,7 +48,10 @@ async fn dial(login: &Login) -> Result<Conn, Refusal> {
 }
 
 pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> {
-    Ok(Box::new(Mysql(dial(login).await?)))
+    Ok(Box::new(Mysql {
+        connection: dial(login).await?,
+        has_transaction: false,
+    }))
 }
 
 /// Clients read the code and the state from the end of the message.
@@ -61,7 +69,7 @@ fn refusal(error: Error) -> Refusal {
                 Refusal::Database(message)
             }
         }
-        Error::Driver(DriverError::StmtParamsMismatch { .. }) => Refusal::positional(),
+
         // The driver has no type for this.
         other if other.to_string().contains("max_allowed_packet") => Refusal::too_large(),
         other => Refusal::lost(&other),
@@ -89,14 +97,55 @@ async fn read(mut result: QueryResult<'_, 'static, impl Protocol>) -> Result<Rec
 }
 
 impl Mysql {
+    async fn execute(
+        &mut self,
+        statement: &Statement,
+        parameters: &[&Parameter],
+    ) -> Result<Records, Refusal> {
+        let sql = statement.text.as_str();
+        match self.connection.prep(sql).await {
+            // The driver would close the connection over this.
+            Ok(prepared) if prepared.params().len() != parameters.len() => {
+                Err(Refusal::positional())
+            }
+            Ok(prepared) => {
+                let values: Vec<_> = parameters
+                    .iter()
+                    .enumerate()
+                    .map(|(at, it)| value(&it.value, prepared.params().get(at)))
+                    .collect();
+                read(
+                    self.connection
+                        .exec_iter(prepared, values)
+                        .await
+                        .map_err(refusal)?,
+                )
+                .await
+            }
+            // Such as CREATE TRIGGER. The engine has parsed it as one statement.
+            Err(Error::Server(error)) if error.code == NOT_PREPARABLE && parameters.is_empty() => {
+                read(self.connection.query_iter(sql).await.map_err(refusal)?).await
+            }
+            Err(Error::Server(error))
+                if error.code == SYNTAX_ERROR
+                    && statement.goes_on
+                    && !sql.to_lowercase().contains("begin") =>
+            {
+                Err(Refusal::several_statements())
+            }
+            Err(error) => Err(refusal(error)),
+        }
+    }
+
     async fn reset(&mut self) -> Result<(), Refusal> {
-        let is_reset = self.0.reset().await.map_err(refusal)?;
+        self.has_transaction = false;
+        let is_reset = self.connection.reset().await.map_err(refusal)?;
         let database: Option<Option<String>> = self
-            .0
+            .connection
             .query_first("SELECT DATABASE()")
             .await
             .map_err(refusal)?;
-        if is_reset && database.flatten().as_deref() == self.0.opts().db_name() {
+        if is_reset && database.flatten().as_deref() == self.connection.opts().db_name() {
             return Ok(());
         }
         Err(Refusal::Ended(String::from("A reset does not undo USE.")))
@@ -110,28 +159,24 @@ impl Session for Mysql {
         statement: &Statement,
         parameters: &[&Parameter],
     ) -> Result<Records, Refusal> {
-        let sql = statement.text.as_str();
-        match self.0.prep(sql).await {
-            Ok(prepared) => {
-                let values: Vec<_> = parameters
-                    .iter()
-                    .enumerate()
-                    .map(|(at, it)| value(&it.value, prepared.params().get(at)))
-                    .collect();
-                read(self.0.exec_iter(prepared, values).await.map_err(refusal)?).await
-            }
-            // Such as CREATE TRIGGER. The engine has parsed it as one statement.
-            Err(Error::Server(error)) if error.code == NOT_PREPARABLE && parameters.is_empty() => {
-                read(self.0.query_iter(sql).await.map_err(refusal)?).await
-            }
-            Err(Error::Server(error))
-                if error.code == SYNTAX_ERROR
-                    && statement.goes_on
-                    && !sql.to_lowercase().contains("begin") =>
-            {
-                Err(Refusal::several_statements())
-            }
-            Err(error) => Err(refusal(error)),
+        let result = self.execute(statement, parameters).await;
+        if matches!(
+            result,
+            Err(Refusal::Database(_) | Refusal::Invalid(_) | Refusal::BadRequest(_))
+        ) {
+            // An error has no status. Which errors roll back depends on the engine, its version and its parameters.
+            self.connection
+                .ping()
+                .await
+                .map_err(|error| Refusal::lost(&error))?;
+        }
+        let status = self.connection.last_ok_packet().map(|ok| ok.status_flags());
+        let is_open =
+            status.is_none_or(|status| status.contains(StatusFlags::SERVER_STATUS_IN_TRANS));
+        let was_open = std::mem::replace(&mut self.has_transaction, is_open);
+        match result {
+            Err(Refusal::Database(message)) if was_open && !is_open => Err(Refusal::Ended(message)),
+            other => other,
         }
     }
 
@@ -144,11 +189,11 @@ impl Session for Mysql {
             Step::Ping => "DO 0",
             Step::Reset => return self.reset().await,
         };
-        self.0.query_drop(sql).await.map_err(refusal)
+        self.connection.query_drop(sql).await.map_err(refusal)
     }
 
     async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal> {
-        let kill = format!("KILL {}", self.0.id());
+        let kill = format!("KILL {}", self.connection.id());
         dial(login).await?.query_drop(kill).await.map_err(refusal)
     }
 }

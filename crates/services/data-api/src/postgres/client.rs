@@ -112,12 +112,6 @@ fn refusal(error: &tokio_postgres::Error) -> Refusal {
     }
 }
 
-/// The driver gives a count of rows, but not the command that it belongs to.
-fn is_write(sql: &str) -> bool {
-    sql.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .any(|word| word.eq_ignore_ascii_case("returning"))
-}
-
 #[async_trait]
 impl Session for Postgres {
     async fn run(
@@ -167,7 +161,8 @@ impl Session for Postgres {
                 ))
             })?)?;
         }
-        if records.columns.is_empty() || is_write(&statement.text) {
+        // The driver gives a count of rows, but not the command that it belongs to.
+        if records.columns.is_empty() || statement.is_returning {
             records.updated = rows.rows_affected().unwrap_or(0);
         }
         Ok(records)
