@@ -9,7 +9,7 @@ import time
 import pytest
 from playwright.sync_api import expect
 
-from harness import faults
+from harness import dynamodb, faults
 from harness.aws import Rds, client
 from harness.browser import WAIT_MS, chromium, link, tab
 from harness.console import MARKUP, create, delete, go, panel, press, submit, task
@@ -174,6 +174,49 @@ def test_items_are_queried_and_edited_and_stay_text(page, region):
     assert items.get_item(TableName="notes", Key=key, ConsistentRead=True)["Item"] == item
     assert item[MARKUP] == {"N": "9" * 38}
     assert page.title() == "Quorate" and page.locator("img").count() == 0
+
+
+def test_no_form_overwrites_what_changed_since_it_was_loaded(page, region):
+    items, key = client(region, "dynamodb"), {"TableName": "plans", "Key": {"pk": {"S": "ann"}}}
+
+    def capacity(reads):
+        return {"ProvisionedThroughput": {"ReadCapacityUnits": reads, "WriteCapacityUnits": 50}}
+
+    def write(name, text):
+        items.update_item(**key, AttributeUpdates={name: {"Value": {"S": text}}})
+
+    def read():
+        return {name: value["S"] for name, value in items.get_item(**key, ConsistentRead=True)["Item"].items()}
+
+    dynamodb.make_table(items, "plans", BillingMode="PROVISIONED", **capacity(50))
+    write("plan", "basic")
+    press(page, "Items of plans")
+    editor = page.get_by_role("dialog", name="Edit item")
+
+    def edit(old, new, meanwhile):
+        press(page, "Edit ann")
+        text = editor.get_by_role("textbox").input_value()
+        write(meanwhile, "theirs")
+        editor.get_by_role("textbox").fill(text.replace(old, new))
+        press(editor, "Save")
+
+    edit("basic", "gold", meanwhile="note")
+    expect(page.get_by_role("cell", name="gold")).to_be_visible()
+    assert read() == {"pk": "ann", "plan": "gold", "note": "theirs"}
+    edit("gold", "lead", meanwhile="plan")
+    expect(editor.get_by_role("alert")).to_contain_text("has changed")
+    press(editor, "Close")
+    press(page, "Edit ann")
+    press(editor, "Delete item")
+    assert read()["plan"] == "theirs"
+    press(page.get_by_role("dialog", name="Delete item"), "Delete")
+    expect(page.get_by_text("Scan: 0 items")).to_be_visible()
+    press(page, "Close")
+
+    go(page, "Resources", "plans", "Change")
+    press(page, "Set capacity: plans")
+    items.update_table(TableName="plans", **capacity(90))
+    assert "has changed" in submit(page, {})
 
 
 def test_the_link_of_a_global_table_is_cut_delayed_and_restored(page, region):

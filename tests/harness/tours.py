@@ -155,6 +155,7 @@ def tour_instances(call, rds, version):
     accounts = {"AttributeName": "restore", "ValuesToAdd": ["210987654321"], "ValuesToRemove": ["all"]}
     call("ModifyDBSnapshotAttribute", **copy, **accounts)
     call("DescribeDBSnapshotAttributes", **copy)
+    call("ModifyDBSnapshot", **copy, EngineVersion=shown["EngineVersion"])
     call("DeleteDBSnapshot", **copy)
     source, restore = {"SourceDBInstanceIdentifier": "one"}, {**placed, "Engine": "postgres"}
     window = far_window(4)

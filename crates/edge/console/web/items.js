@@ -170,37 +170,79 @@ function openEditor({ region, TableName, keys, typeOf }, listed, changed) {
   const dialog = openDialog(listed ? t("Edit item") : t("New item"));
   const keyOf = (/** @type {Item} */ item) => Object.fromEntries(keys.map((key) => [key, item?.[key]]));
   const Key = listed ? keyOf(listed) : Object.fromEntries(keys.map((key) => [key, { [typeOf(key)]: "" }]));
-  const write = (/** @type {string} */ action, /** @type {() => object} */ parameters) =>
+  const write = (/** @type {() => [string, object]} */ call) =>
     dialog.attempt(async () => {
-      await send(region, tables(action, { TableName, ...parameters() }));
+      const [action, parameters] = call();
+      await send(region, tables(action, { TableName, ...parameters })).catch((error) => {
+        const isOutdated = action !== "PutItem" && /ConditionalCheckFailed/.test(error.code);
+        throw isOutdated
+          ? new Error(t("{name} has changed since this form was opened. Open it again.", { name: t("The item") }))
+          : error;
+      });
       dialog.close();
       changed();
-    });
-  const put = (/** @type {Record<string, string>} */ { json }) =>
-    write("PutItem", () => {
-      const Item = JSON.parse(json);
-      // Another key must not overwrite another item, and the same key must not bring a deleted one back.
-      const isSame = listed && JSON.stringify(keyOf(Item)) === JSON.stringify(Key);
-      return {
-        Item,
-        ConditionExpression: `attribute_${isSame ? "" : "not_"}exists(#k)`,
-        ExpressionAttributeNames: { "#k": keys[0] },
-      };
     });
   dialog.attempt(async () => {
     // An index may have listed only some of its attributes.
     const item = listed ? (await send(region, tables("GetItem", { TableName, Key, ConsistentRead: true }))).Item : Key;
     if (!item) throw new Error(t("This item has been deleted."));
+    const save = (/** @type {Record<string, string>} */ { json }) =>
+      write(() => {
+        const Item = JSON.parse(json);
+        if (listed && isEqual(keyOf(Item), Key)) return ["UpdateItem", { Key, ...update(keys, item, Item) }];
+        // Another key must not overwrite another item.
+        return ["PutItem", { Item, Expected: expected({}, keys) }];
+      });
+    const confirmDeletion = () => {
+      const question = openDialog(t("Delete item"));
+      const remove = () => {
+        question.close();
+        write(() => ["DeleteItem", { Key, Expected: expected(item, Object.keys(item)) }]);
+      };
+      const name = keys.map((key) => cell(item, key)).join(" ");
+      question.body.append(
+        h("p", {}, t("This deletes {name} with all its data.", { name })),
+        button(t("Delete"), remove, { class: "danger" }),
+      );
+    };
     const text = h("textarea", { name: "json", rows: 16, spellcheck: "false" }, JSON.stringify(item, null, 2));
-    const remove = listed && button(t("Delete item"), () => write("DeleteItem", () => ({ Key })), { class: "danger" });
     dialog.body.append(
       form(
-        put,
+        save,
         h("label", { class: "wide" }, h("span", {}, "DynamoDB JSON"), text),
         h("button", { class: "main" }, t("Save")),
-        remove,
+        listed && button(t("Delete item"), confirmDeletion, { class: "danger" }),
       ),
     );
     text.focus();
   });
+}
+
+/** @type {(one: unknown, other: unknown) => boolean} */
+function isEqual(one, other) {
+  return JSON.stringify(one) === JSON.stringify(other);
+}
+
+/**
+ * The condition that these attributes are as in the item. Unlike an expression, it takes any number of them.
+ * @type {(item: Item, names: string[]) => object}
+ */
+function expected(item, names) {
+  return Object.fromEntries(
+    names.map((name) => [name, Object.hasOwn(item, name) ? { Value: item[name] } : { Exists: false }]),
+  );
+}
+
+/**
+ * Writes only the attributes that the user has changed, and only if nobody else has changed those.
+ * @type {(keys: string[], before: Item, after: Item) => object}
+ */
+function update(keys, before, after) {
+  const names = Object.keys({ ...before, ...after }).filter((name) => !isEqual(before[name], after[name]));
+  const change = (/** @type {string} */ name) =>
+    Object.hasOwn(after, name) ? { Action: "PUT", Value: after[name] } : { Action: "DELETE" };
+  return {
+    AttributeUpdates: Object.fromEntries(names.map((name) => [name, change(name)])),
+    Expected: expected(before, [...keys, ...names]),
+  };
 }

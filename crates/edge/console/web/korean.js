@@ -298,6 +298,7 @@ export const KOREAN = {
   "Tabs": "탭",
   "Tags": "태그",
   "Take a snapshot": "스냅샷 생성",
+  "The item": "항목",
   "Unit": "단위",
   "Takes effect": "적용 시점",
   "The API's full description": "API 응답 전체",
@@ -419,6 +420,7 @@ export const KOREAN = {
   "{found} of {count}": "{count}개 중 {found}개",
   "{name} cannot be changed. The first change makes a new group.":
     "{name}은(는) 변경할 수 없습니다. 처음 변경하면 새 그룹이 만들어집니다.",
+  "{name} has changed since this form was opened. Open it again.": "{name}: 양식을 연 뒤에 바뀌었습니다. 다시 여세요.",
   "{name} has no quorum, so this page is incomplete and may be out of date.":
     "{name}에 쿼럼이 없어 이 페이지는 불완전하며 최신 상태가 아닐 수 있습니다.",
   "{name} takes no writes.": "{name}: 쓰기가 중단되었습니다.",

@@ -2,13 +2,13 @@
 
 import { Refusal } from "./api.js";
 import { h } from "./dom.js";
-import { redraw } from "./state.js";
+import { redraw, state } from "./state.js";
 import { sentence, t } from "./words.js";
 
 const FRESH_MS = 2_000;
 const KEPT_MS = 60_000;
 
-/** @type {Map<string, {value?: any, problem?: string, due: number, drawn: number}>} */
+/** @type {Map<string, {value?: any, problem?: string, due: number, drawn: number, load: () => Promise<any>}>} */
 const entries = new Map();
 
 /**
@@ -19,8 +19,8 @@ const entries = new Map();
  */
 export function loaded(key, load, draw, freshMs = FRESH_MS) {
   const now = Date.now();
-  const entry = Object.assign(entries.get(key) ?? { due: 0, drawn: 0 }, { drawn: now });
-  entries.set(key, entry);
+  const entry = entries.get(key) ?? { due: 0, drawn: now, load };
+  entries.set(key, Object.assign(entry, { drawn: now, load }));
   if (entry.due <= now) {
     entry.due = Infinity;
     entries.forEach(({ drawn }, other) => drawn < now - KEPT_MS && entries.delete(other));
@@ -44,4 +44,13 @@ export function loaded(key, load, draw, freshMs = FRESH_MS) {
 export function reload() {
   entries.forEach((entry) => (entry.due = 0));
   redraw();
+}
+
+/** Draws the page from answers that are newer than this call. */
+export async function refresh() {
+  const began = Date.now();
+  state.draw();
+  const shown = [...entries.values()].filter(({ drawn, value }) => drawn >= began && value !== undefined);
+  await Promise.all(shown.map(async (entry) => (entry.value = await entry.load())));
+  state.draw();
 }

@@ -3,7 +3,7 @@
 import { send } from "./aws.js";
 import { openDialog } from "./dialog.js";
 import { button, form, h, patch } from "./dom.js";
-import { reload } from "./loaded.js";
+import { refresh, reload } from "./loaded.js";
 import { snippet } from "./parts.js";
 import { command, terraform } from "./scripts.js";
 import { announce } from "./state.js";
@@ -30,6 +30,21 @@ import { sentence, t } from "./words.js";
  * @property {(values: Values) => Call[]} calls
  * @property {(values: Values, answer: any) => unknown} [done]
  */
+
+/** Actions whose forms show present values, and send them all back. */
+const OVERWRITES = /^(Modify|Update|Reset|Put|Increase|Decrease)/;
+
+/** @type {Map<string, Task>} The tasks of buttons as they were last drawn. */
+const drawn = new Map();
+
+/** @type {(key: string, opened: Task) => Promise<void>} */
+async function requireUnchanged(key, { fields = {} }) {
+  await refresh();
+  for (const [name, { label, value }] of Object.entries(drawn.get(key)?.fields ?? {})) {
+    if (!Object.is(value, fields[name]?.value))
+      throw new Error(t("{name} has changed since this form was opened. Open it again.", { name: label }));
+  }
+}
 
 /** @type {(name: string, field: Field) => HTMLInputElement} */
 function control(name, { label, value, type, empty, choices }) {
@@ -65,8 +80,8 @@ async function carryOut(region, [first, ...rest]) {
   });
 }
 
-/** @type {(dialog: import("./dialog.js").Dialog, region: string, task: Task) => HTMLElement} */
-export function taskForm(dialog, region, { title, note, fields = {}, destroys, unless, calls, done }) {
+/** @type {(dialog: import("./dialog.js").Dialog, region: string, task: Task, check?: () => Promise<void>) => HTMLElement} */
+export function taskForm(dialog, region, { title, note, fields = {}, destroys, unless, calls, done }, check) {
   /** @type {Field} */
   const typed = { label: t("Type {name} to confirm", { name: destroys ?? "" }), when: (values) => !unless?.(values) };
   const all = Object.entries(destroys ? { ...fields, typed } : fields).map(([name, field]) => {
@@ -125,6 +140,7 @@ export function taskForm(dialog, region, { title, note, fields = {}, destroys, u
     dialog.attempt(async () => {
       const { typed = destroys, ...values } = read();
       if (typed !== destroys) throw new Error(t("The name does not match. Nothing was deleted."));
+      if (calls(values).some(({ action }) => OVERWRITES.test(action))) await check?.();
       const answer = await carryOut(region, calls(values)).finally(reload);
       announce(t("{action} was accepted.", { action: title }));
       dialog.close();
@@ -146,9 +162,11 @@ export function taskForm(dialog, region, { title, note, fields = {}, destroys, u
 /** @type {(region: string, task: Task, of?: string) => HTMLElement} `of` names the thing that it acts on. */
 export function taskButton(region, task, of) {
   const name = of && `${task.title}: ${of}`;
+  const key = name ?? task.title;
+  drawn.set(key, task);
   const open = () => {
-    const dialog = openDialog(name ?? task.title);
-    dialog.body.append(taskForm(dialog, region, task));
+    const dialog = openDialog(key);
+    dialog.body.append(taskForm(dialog, region, task, () => requireUnchanged(key, task)));
     /** @type {HTMLElement | null} */ (dialog.body.querySelector("[name]"))?.focus();
   };
   return button(`${task.title}…`, open, {
