@@ -12,8 +12,9 @@ import pytest
 
 from harness import disasters, disks, processes
 from harness.aurora import Clusters
+from harness.aws import Rds
 from harness.ledger import Ledger
-from harness.mysql import MysqlClusters
+from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.rounds import ROUND_S, Mysql, Postgres, rounds, seed
 
 NAME = "dark"
@@ -91,3 +92,12 @@ def test_rounds_of_power_cuts(powered, kind):
         for copy in (database, reads):
             found = dict(copy.ask("select n, body from bulky"))
             assert [row for row in range(ROWS) if found.get(row) != expected.get(row)] == []
+
+
+def test_a_database_of_a_mariadb_instance_keeps_its_collation(powered):
+    region, cut = powered
+    database = MysqlDatabase(region, Rds(region).create("plain", Engine="mariadb", BackupRetentionPeriod=0))
+    database.ask("create database exact collate utf8mb4_bin")
+    cut()
+    database.serves(120)
+    assert database.one("select @@collation_database", database="exact") == "utf8mb4_bin"

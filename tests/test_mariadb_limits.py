@@ -7,7 +7,7 @@ import pytest
 
 from harness import roots
 from harness.aws import MASTER, PASSWORD
-from harness.mysql import MysqlDatabase
+from harness.mysql import MysqlDatabase, check_pause
 from harness.poll import until
 
 pytestmark = pytest.mark.rotates(1, "repeats its cases on each engine")
@@ -107,3 +107,9 @@ def test_a_replica_is_still_configured_by_procedure(region, rds, database):
         connection.execute("call mysql.rds_set_configuration('target delay', 5)")
         assert connection.execute("select @@session.sql_log_bin") == ((1,),)
         assert ("target delay", 5) in [row[:2] for row in connection.execute("call mysql.rds_show_configuration()")]
+        connection.execute("call mysql.rds_set_configuration('target delay', 0)")
+    database.ask(f"create user overriding identified by '{PASSWORD}'")
+    write_all_privileges(database, "overriding")
+    check_pause(rds, database, replica)
+    with pytest.raises(pymysql.Error, match="read-only"):
+        replica.ask("insert into paused values (2)", user="overriding")

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use compile::compile;
 
 /// The server modules of MySQL and MariaDB, each with the effect of its absence.
-const MODULES: [(&str, &str); 7] = [
+const MODULES: [(&str, &str); 8] = [
     (
         "mariadb/quorate_limits",
         "the master user can obtain SUPER and FILE",
@@ -31,6 +31,10 @@ const MODULES: [(&str, &str); 7] = [
         "drivers cannot discover the members of clusters",
     ),
     ("mysql/quorate_iam", "users cannot log in with IAM tokens"),
+    (
+        "mysql/quorate_limits",
+        "the master user can obtain SUPER and FILE",
+    ),
     ("mysql/relay_sync", "standbys acknowledge more slowly"),
 ];
 

@@ -326,6 +326,22 @@ def special_indexes(draft):
     draft.postponed.append(("special_indexes", [f"update {name} set body = uuid() where id = 1"]))
 
 
+@rule(2)
+def odd_index_without_key(draft):
+    """An applier looks for the rows of such a table through whichever index it has."""
+    name = draft.name("t")
+    indexes = ["spatial index (at)", "index (body(3))", "fulltext (body)"]
+    if draft.dialect == "mysql":
+        indexes += ["index (id) invisible", "index ((id + 1))", "index ((cast(tags as unsigned array)))"]
+    else:
+        indexes += ["index (id) ignored"]
+    yield f"create table {name} (id int, body text, tags json, at geometry not null, {draft.among(indexes)})"
+    pond = "(2, 'mill pond', '[]', st_geomfromtext('polygon((0 0, 0 4, 4 4, 0 0))'))"
+    yield f"insert into {name} values (1, 'mill', '[1, 2]', point(1, 2)), {pond}, {pond}, (3, null, null, point(7, 8))"
+    yield f"delete from {name} where id = 2 limit 1"
+    yield f"update {name} set body = concat(body, '!'), tags = '[2, 3]', at = point(id, id), id = id + 1"
+
+
 @rule(1.5)
 def foreign_key(draft):
     """The log does not have the rows that a cascade changes."""

@@ -1,8 +1,7 @@
 //! The accounts and procedures that every cluster has, as RDS has them. All of it can be run again at any time.
 //!
-//! The master user has what RDS gives it: not `SUPER`, `FILE` or `SHUTDOWN`. In MySQL it cannot touch the administrator either,
-//! who alone is a `SYSTEM_USER`. MariaDB cannot protect its grant tables from the master user, so the plugin
-//! `quorate_limits.c` takes those privileges from sessions and routines.
+//! The master user has what RDS gives it: not `SUPER`, `FILE` or `SHUTDOWN`. Neither engine can protect its grant tables from
+//! the master user, so the plugins `quorate_limits.c` take those privileges from sessions and routines.
 
 use quorate_engines::EngineError;
 

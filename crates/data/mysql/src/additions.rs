@@ -50,8 +50,7 @@ impl MysqlHost {
     pub(crate) async fn losses(&self, paths: &MysqlPaths) -> Vec<String> {
         let (flavour, version) = (self.install.flavour, self.install.version);
         let plugins = plugin::provide(self, paths, true).await;
-        let has_limits =
-            flavour == Flavour::Mysql || plugins.as_ref().is_some_and(|found| found.limits);
+        let has_limits = plugins.as_ref().is_some_and(|found| found.limits);
         let (aurora, tokens) = plugins.map_or((false, false), |found| (found.aurora, found.tokens));
         let without = |what: &str| format!("{flavour} {version} runs without {what}.");
         let in_step = "Quorate's module for commits that wait for a standby";

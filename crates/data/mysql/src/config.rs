@@ -15,6 +15,7 @@ use quorate_engines::logs::EngineLog;
 use quorate_engines::{EngineError, fnv1a};
 
 use crate::additions::Additions;
+use crate::blockers;
 use crate::flavour::Flavour;
 use crate::parameter_names::{READ_ONLY, is_on, option_name};
 use crate::paths::MysqlPaths;
@@ -103,9 +104,9 @@ pub struct MysqlConfig {
 pub struct AuroraFacts {
     /// The DB instance identifier.
     pub instance: String,
-    /// The cluster's engine version.
+    /// What `aurora_version()` returns.
     pub version: String,
-    /// The members that run, as `NAME SESSION,…`, the writer first.
+    /// The members that run, as `NAME SESSION LAG_MS,…`, the writer first. An unknown lag is left out.
     pub members: String,
 }
 
@@ -158,6 +159,9 @@ impl MysqlConfig {
         {
             let collation = settings.entry(String::from("collation_server"));
             collation.or_insert_with(|| MARIADB_COLLATION.to_owned());
+        }
+        if self.role == MysqlRole::Reader {
+            settings.extend(blockers::settings(&self.parameters));
         }
         settings.extend(owned);
         let mut text = format!(
@@ -292,6 +296,7 @@ impl MysqlConfig {
             if plugins.limits {
                 // Users could uninstall it otherwise.
                 owned.push(("rds_limits", String::from("FORCE_PLUS_PERMANENT")));
+                owned.push(("rds_limits_follows", on_off(follows).to_owned()));
             }
             owned.extend([
                 ("plugin_dir", plugins.folder.to_string_lossy().into_owned()),

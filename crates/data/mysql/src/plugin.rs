@@ -1,5 +1,5 @@
 //! The plugins that servers get: by one they answer what drivers of Aurora's ask them, by the other users come in with tokens.
-//! Their sources are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. MariaDB also gets
+//! Their sources are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. Both also get
 //! `quorate_limits.c`, which keeps `SUPER` and `FILE` from users.
 //!
 //! This program carries them built. A server takes plugins from one folder alone: that one has links to all those of the
@@ -46,6 +46,8 @@ enum Trial {
         /// Where there are any, one of these is enough.
         one_of: &'static [&'static [u8]],
     },
+    /// It ends a program that it does not fit as soon as it is loaded.
+    Preload,
 }
 
 /// Also has a function (`first_statements`).
@@ -69,7 +71,8 @@ static AURORA_OF_MYSQL: Plugin = Plugin {
             b"_Z25schema_table_store_recordP3THDP5TABLE\0",
             b"_ZN15Field_varstring5storeEPKcmPK12CHARSET_INFO\0",
             b"_ZN33Field_temporal_with_date_and_time15store_timestampEPK10my_timeval\0",
-            b"_ZN5Field8set_nullEl\0",
+            b"_ZN12Field_double5storeEPKcmPK12CHARSET_INFO\0",
+            b"_ZN22mysql_udf_metadata_imp10result_setEP8UDF_INITPKcPv\0",
             b"builtin_innobase_plugin\0",
             b"system_charset_info\0",
             b"server_version\0",
@@ -106,7 +109,7 @@ static TOKENS_OF_MYSQL: Plugin = Plugin {
     ..TOKENS
 };
 
-/// The feature that is lost if MariaDB does not load [`LIMITS`].
+/// The feature that is lost if a server does not load [`LIMITS`].
 pub(crate) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from the master user";
 
 static LIMITS: Plugin = Plugin {
@@ -120,6 +123,12 @@ static LIMITS: Plugin = Plugin {
     loss: LIMITS_LOSS,
 };
 
+static LIMITS_OF_MYSQL: Plugin = Plugin {
+    built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_limits.so")),
+    trial: Trial::Preload,
+    ..LIMITS
+};
+
 /// What of ours a server finds, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Plugins {
@@ -130,7 +139,7 @@ pub(crate) struct Plugins {
     pub(crate) aurora: bool,
     /// Whether users can come in with tokens.
     pub(crate) tokens: bool,
-    /// Whether MariaDB keeps `SUPER` and `FILE` from users.
+    /// Whether it keeps `SUPER` and `FILE` from users.
     pub(crate) limits: bool,
 }
 
@@ -142,14 +151,14 @@ impl Plugins {
     }
 
     fn all(&self) -> impl Iterator<Item = &'static Plugin> {
-        let (aurora, tokens) = match self.flavour {
-            Flavour::Mariadb => (&AURORA, &TOKENS),
-            Flavour::Mysql => (&AURORA_OF_MYSQL, &TOKENS_OF_MYSQL),
+        let (aurora, tokens, limits) = match self.flavour {
+            Flavour::Mariadb => (&AURORA, &TOKENS, &LIMITS),
+            Flavour::Mysql => (&AURORA_OF_MYSQL, &TOKENS_OF_MYSQL, &LIMITS_OF_MYSQL),
         };
         let all = [
             (self.aurora, aurora),
             (self.tokens, tokens),
-            (self.limits, &LIMITS),
+            (self.limits, limits),
         ];
         all.into_iter()
             .filter_map(|(has, plugin)| has.then_some(plugin))
@@ -285,7 +294,7 @@ pub(crate) async fn provide(
             && (flavour == Flavour::Mariadb || host.install.version >= AURORA_SINCE)
             && provide_one(host, paths, with(true, false, false)).await,
         provide_one(host, paths, with(false, true, false)).await,
-        flavour == Flavour::Mariadb && provide_one(host, paths, with(false, false, true)).await,
+        provide_one(host, paths, with(false, false, true)).await,
     );
     let found = found.place(host);
     if found.all().count() == 0 {
@@ -334,6 +343,9 @@ async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result
                 answered.map_err(|e| e.to_string())
             }
             Trial::Names { .. } => Ok(()),
+            Trial::Preload => preloads(host, paths, &trial.join(plugin.name))
+                .await
+                .map_err(|e| e.to_string()),
         };
         if fits.is_err() {
             fs::remove_dir_all(&trial).map_err(failed)?;
@@ -399,6 +411,20 @@ fn has_name(program: &[u8], name: &[u8]) -> Result<(), String> {
         "its program has no {}",
         name.trim_end_matches('\0')
     ))
+}
+
+/// Has the server's program load a plugin, under the confinement that servers have.
+async fn preloads(host: &MysqlHost, paths: &MysqlPaths, plugin: &Path) -> Result<(), EngineError> {
+    let preload = format!("LD_PRELOAD={}", plugin.display());
+    let mut command = ["/usr/bin/env", "LD_BIND_NOW=1", &preload]
+        .map(Into::into)
+        .to_vec();
+    command.extend([
+        host.install.server.clone().into(),
+        "--no-defaults".into(),
+        "--version".into(),
+    ]);
+    run(host, paths, "mysqld-plugin-trial", command).await
 }
 
 /// Has the server's program answer a question over a folder without data.

@@ -4,6 +4,7 @@
 
 use quorate_engines::EngineError;
 
+use crate::admin::identifier;
 use crate::flavour::Flavour;
 use crate::follow::{set_delay, text};
 use crate::running::RunningMysql;
@@ -29,7 +30,7 @@ const TABLE: &str = "mysql.rds_configuration";
 /// The procedures with their parameters and bodies.
 ///
 /// None leaves a session of a writer's unlogged, be it interrupted where it may: what that wrote later would be on one server.
-/// On MariaDB, `quorate_limits.c` lists the statements that need an administrator.
+/// `module/procedure_needs.h` lists the statements that need an administrator.
 const PROCEDURES: [(&str, &str); 9] = [
     ("rds_kill(IN thread BIGINT)", "KILL CONNECTION thread"),
     ("rds_kill_query(IN thread BIGINT)", "KILL QUERY thread"),
@@ -91,6 +92,18 @@ const PROCEDURES: [(&str, &str); 9] = [
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "create the procedures";
+    // Earlier versions made these two without their part for read replicas.
+    let outdated = "SELECT CAST(routine_name AS CHAR) FROM information_schema.routines WHERE routine_schema = 'mysql' \
+        AND routine_name IN ('rds_start_replication', 'rds_stop_replication') AND routine_definition NOT LIKE '% REPLICA;%'";
+    for row in server.ask(DOING, outdated).await? {
+        let (name,): (String,) = mysql_async::from_row(row);
+        server
+            .run(
+                DOING,
+                &format!("DROP PROCEDURE IF EXISTS mysql.{}", identifier(&name)),
+            )
+            .await?;
+    }
     let known = "SELECT CAST(routine_name AS CHAR) AS name FROM information_schema.routines WHERE routine_schema = 'mysql'";
     let known = server.ask(DOING, known).await?;
     let known: Vec<String> = known.iter().filter_map(|row| row.get(0)).collect();

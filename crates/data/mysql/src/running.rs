@@ -61,7 +61,7 @@ pub struct RunningMysql {
 }
 
 /// The condition for the connections of users.
-fn of_clients() -> String {
+pub(crate) fn of_clients() -> String {
     format!(
         "user NOT IN ('{ADMIN_USER}', 'system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%'"
     )
@@ -263,10 +263,36 @@ impl RunningMysql {
         if let MysqlRole::Writer { replicates, .. } = &mut held.role {
             *replicates = false;
         }
+        self.set_limit("follows", false).await?;
         self.outcome.lock().await.is_full = false;
         self.take(&held, READ_ONLY).await?;
         wake_events(self, &EventOrders::default()).await?;
         self.take(&held, EVENT_SCHEDULER).await
+    }
+
+    /// Lets users pause this follower with `mysql.rds_stop_replication`.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`].
+    pub async fn allow_pausing(&self) -> Result<(), EngineError> {
+        self.set_limit("may_pause", true).await
+    }
+
+    /// Sets a variable of the plugin `rds_limits`.
+    async fn set_limit(&self, name: &str, value: bool) -> Result<(), EngineError> {
+        if !self
+            .additions
+            .plugins
+            .as_ref()
+            .is_some_and(|plugins| plugins.limits)
+        {
+            return Ok(());
+        }
+        self.run(
+            "set the users' limits",
+            &format!("SET GLOBAL rds_limits_{name} = {value}"),
+        )
+        .await
     }
 
     /// Ends the connections of clients, as a promotion does at AWS: a session may have been told to log nothing while that was
@@ -288,7 +314,11 @@ impl RunningMysql {
     }
 
     /// Ends the connections for which a condition holds.
-    async fn end_connections(&self, doing: &str, condition: &str) -> Result<(), EngineError> {
+    pub(crate) async fn end_connections(
+        &self,
+        doing: &str,
+        condition: &str,
+    ) -> Result<(), EngineError> {
         let found = format!(
             "SELECT CAST(id AS CHAR) FROM information_schema.processlist WHERE {condition}"
         );
@@ -303,27 +333,20 @@ impl RunningMysql {
         Ok(())
     }
 
-    /// Tells the server who the cluster's members are.
+    /// Tells the server who the cluster's members are; see [`crate::AuroraFacts::members`].
     ///
     /// # Errors
-    /// [`EngineError::Mysql`], [`EngineError::Parameter`], [`EngineError::Io`].
+    /// [`EngineError::Mysql`], [`EngineError::Parameter`].
     pub async fn tell_members(&self, members: &str) -> Result<(), EngineError> {
         let mut held = self.config.lock().await;
-        let mut wanted = held.clone();
-        let told = wanted
-            .aurora
-            .as_mut()
-            .filter(|told| told.members != members);
+        let told = held.aurora.as_mut().filter(|told| told.members != members);
         let plugins = self.additions.plugins.as_ref();
         let Some(told) = told.filter(|_| plugins.is_some_and(|p| p.aurora)) else {
             return Ok(());
         };
-        members.clone_into(&mut told.members);
-        let text = wanted.render(self.flavour(), &self.paths, &self.additions)?;
         let sql = format!("SET GLOBAL aurora_members = {}", literal(members)?);
         self.run("publish the list of members", &sql).await?;
-        self.account.write_private(&self.paths.config(), &text)?;
-        *held = wanted;
+        members.clone_into(&mut told.members);
         Ok(())
     }
 

@@ -12,6 +12,8 @@
  *
  * Both: only the standby's answers count (`outsiders.h`).
  *
+ * It also syncs db.opt, which has a database's collation. MariaDB leaves that to the kernel.
+ *
  * All that is used of the server is looked up by name. One without these names goes without this module (`in_step.rs`).
  */
 #define _GNU_SOURCE
@@ -171,12 +173,19 @@ static int may_go(int file)
 	return 1;
 }
 
+static int is_database_options(int file, const void *from, size_t bytes)
+{
+	static const char first[] = "default-character-set=";
+	return bytes >= sizeof first && memcmp(from, first, sizeof first - 1) == 0 && !is_socket(file);
+}
+
 ssize_t write(int file, const void *from, size_t bytes)
 {
 	if (!next_write)
 		find_next();
 	/* The failed call has left its reason in errno. */
-	return may_go(file) ? next_write(file, from, bytes) : -1;
+	ssize_t written = may_go(file) ? next_write(file, from, bytes) : -1;
+	return written > 0 && is_database_options(file, from, bytes) && fsync(file) != 0 ? -1 : written;
 }
 
 ssize_t send(int file, const void *from, size_t bytes, int flags)

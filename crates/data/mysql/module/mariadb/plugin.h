@@ -2,7 +2,7 @@
 typedef struct THD THD;
 
 enum { AUDIT = 5, AUTHENTICATION = 7 };
-enum { TEXT = 5, READ_ONLY = 0x200, NO_VARIABLE = 0x400 };
+enum { BOOL = 1, TEXT = 5, READ_ONLY = 0x200, NO_VARIABLE = 0x400 };
 enum { LICENSE_GPL = 1, STABLE = 5 };
 
 typedef struct

@@ -94,7 +94,7 @@ extern void thd_gmt_sec_to_TIME(THD *thd, Time *time, long seconds);
 extern char keep_row(THD *thd, TABLE *table) __asm__("_Z25schema_table_store_recordP3THDP5TABLE");
 
 /* Where private structures have what is used, in bytes; `store(text, length, character set)` is a field's 13th method. */
-enum { TABLE_OF_LIST = 0x108, FIELDS_OF_TABLE = 0xa8, NULL_BYTE_OF_FIELD = 0x10, NULL_BIT_OF_FIELD = 0x8e, STORE = 12 };
+enum { TABLE_OF_LIST = 0x108, FIELDS_OF_TABLE = 0xa8, STORE = 12 };
 /* From this version on a table's name has its length beside it. */
 enum { NAME_HAS_LENGTH = 110500 };
 
@@ -105,22 +105,7 @@ static char *server_id;
 static char *version;
 static char reads;
 
-/* The members as the node tells them: `NAME SESSION,…`, the writer first. What it tells later has a place of its own. */
-static char *members_told;
-static char members[1 << 16];
-static pthread_mutex_t members_lock = PTHREAD_MUTEX_INITIALIZER;
-
-static void take_members(THD *thd, void *variable, void *at, const void *given)
-{
-	const char *text = *(char *const *) given;
-
-	(void) thd;
-	(void) variable;
-	pthread_mutex_lock(&members_lock);
-	snprintf(members, sizeof(members), "%s", text ? text : "");
-	pthread_mutex_unlock(&members_lock);
-	*(char **) at = members;
-}
+#include "../replica_host_status.h"
 
 static Variable *variables[] = {
 	&(Variable){TEXT | READ_ONLY, "server_id", "The DB instance identifier.", NULL, NULL, &server_id, ""},
@@ -156,20 +141,22 @@ static int show_whether_it_reads(void *of)
 	return 0;
 }
 
-enum { SERVER_ID, SESSION_ID, CPU, REPLICA_LAG, LAST_UPDATE, COLUMNS };
-
-#define COLUMN(name, type, length, is_nullable) {&type, length, 0, NULL, {name, sizeof(name) - 1}, is_nullable, {NULL, 0}, 0}
+#define COLUMN(name, type, length) {&type, length, 0, NULL, {name, sizeof(name) - 1}, 0, {NULL, 0}, 0}
 static Column columns[COLUMNS + 1];
 
 static void name_columns(void)
 {
 	/* Addresses of the server's are known when the plugin is loaded. */
 	const Column named[COLUMNS + 1] = {
-		COLUMN("SERVER_ID", type_handler_varchar, 100, 0),
-		COLUMN("SESSION_ID", type_handler_varchar, 100, 0),
-		COLUMN("CPU", type_handler_double, 21, 1),
-		COLUMN("REPLICA_LAG_IN_MILLISECONDS", type_handler_double, 21, 1),
-		COLUMN("LAST_UPDATE_TIMESTAMP", type_handler_datetime2, 0, 0),
+		COLUMN("SERVER_ID", type_handler_varchar, 100),
+		COLUMN("SESSION_ID", type_handler_varchar, 100),
+		COLUMN("CPU", type_handler_double, 21),
+		COLUMN("REPLICA_LAG_IN_MILLISECONDS", type_handler_double, 21),
+		COLUMN("LAST_UPDATE_TIMESTAMP", type_handler_datetime2, 0),
+		COLUMN("IS_CURRENT", type_handler_double, 21),
+		COLUMN("MASTER_SLAVE_LATENCY_IN_MICROSECONDS", type_handler_double, 21),
+		COLUMN("LOG_STREAM_SPEED_IN_KiB_PER_SECOND", type_handler_double, 21),
+		COLUMN("CURRENT_REPLAY_LATENCY_IN_MICROSECONDS", type_handler_double, 21),
 		{&type_handler_varchar, 0, 0, NULL, {NULL, 0}, 0, {NULL, 0}, 0},
 	};
 
@@ -189,48 +176,25 @@ static void put(TABLE *table, int column, const char *text, size_t length)
 	(*(Store ***) to)[STORE](to, text, length, system_charset_info);
 }
 
-static void put_null(TABLE *table, int column)
+static int keep_member(THD *thd, TABLE *table, const char **values)
 {
-	char *to = (char *) field(table, column);
-
-	**(unsigned char **) (to + NULL_BYTE_OF_FIELD) |= *(unsigned char *) (to + NULL_BIT_OF_FIELD);
-}
-
-static int fill(THD *thd, TABLE_LIST *tables, void *condition)
-{
-	TABLE *table = *(TABLE **) ((char *) tables + TABLE_OF_LIST);
-	char told[sizeof(members)];
 	char now[64];
-	char *rest = told;
-	char *member;
 	Time local;
-	int is_writer = 1;
 
-	(void) condition;
-	pthread_mutex_lock(&members_lock);
-	snprintf(told, sizeof(told), "%s", members_told ? members_told : "");
-	pthread_mutex_unlock(&members_lock);
 	/* As now() has it, in the time zone of the session. */
 	thd_gmt_sec_to_TIME(thd, &local, (long) time(NULL));
 	snprintf(now, sizeof(now), "%04u-%02u-%02u %02u:%02u:%02u", local.year, local.month, local.day, local.hour,
 			 local.minute, local.second);
-	while ((member = strsep(&rest, ",")) != NULL)
-	{
-		char *name = strsep(&member, " ");
-		const char *session = is_writer ? "MASTER_SESSION_ID" : member;
+	values[LAST_UPDATE] = now;
+	for (int column = 0; column < COLUMNS; column++)
+		put(table, column, values[column], strlen(values[column]));
+	return keep_row(thd, table);
+}
 
-		if (!*name || !session)
-			continue;
-		put(table, SERVER_ID, name, strlen(name));
-		put(table, SESSION_ID, session, strlen(session));
-		put_null(table, CPU);
-		put_null(table, REPLICA_LAG);
-		put(table, LAST_UPDATE, now, strlen(now));
-		if (keep_row(thd, table))
-			return 1;
-		is_writer = 0;
-	}
-	return 0;
+static int fill(THD *thd, TABLE_LIST *tables, void *condition)
+{
+	(void) condition;
+	return for_each_member(thd, *(TABLE **) ((char *) tables + TABLE_OF_LIST), keep_member);
 }
 
 static int describe(void *of)

@@ -1,5 +1,6 @@
 /*
  * Keeps SUPER, FILE, SHUTDOWN and the parts that were split off SUPER from users, whatever the grant tables say.
+ * On a follower it also keeps READ_ONLY ADMIN from them.
  *
  * The master user may write to the database `mysql`, rename accounts and name any definer, as restores of dumps need. So the
  * grants cannot be protected. This plugin takes the privileges away where they would be used:
@@ -10,14 +11,10 @@
  * Everything is found by name or by measuring. A node sees a refusal happen before it gives the plugin to a server with data.
  */
 #define _GNU_SOURCE
-#include <dlfcn.h>
-#include <link.h>
-#include <stdint.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
-
 #include "plugin.h"
+
+#include "../procedure_needs.h"
+#include "../virtual_functions.h"
 
 /* privilege.h. The numbers are stored in mysql.global_priv, so they do not change. */
 typedef uint64_t Access;
@@ -26,23 +23,17 @@ typedef uint64_t Access;
 #define SUPER (1ull << 15)
 #define FEDERATED_ADMIN (1ull << 31)
 #define CONNECTION_ADMIN (1ull << 32)
+#define READ_ONLY_ADMIN (1ull << 33)
 #define REPLICATION_ADMIN (3ull << 34)
 #define BINLOG_ADMIN (1ull << 36)
 #define BINLOG_REPLAY (1ull << 37)
 #define RESERVED (SHUTDOWN | FILES | SUPER | FEDERATED_ADMIN | CONNECTION_ADMIN | REPLICATION_ADMIN | BINLOG_ADMIN | BINLOG_REPLAY)
-
-typedef struct
-{
-	const char *text;
-	size_t length;
-} Text;
 
 extern THD *_current_thd(void);
 extern char *thd_priv_user(THD *thd, size_t *length);
 extern const char *thd_client_ip(THD *thd);
 extern Text *thd_query_string(THD *thd);
 extern void skip_grants(void *context) __asm__("_ZN16Security_context11skip_grantsEv");
-extern char opt_readonly;
 
 static int (*next_statement)(void *self, THD *thd, unsigned *next);
 static void *(*next_load_file)(void *self, void *room);
@@ -85,38 +76,23 @@ static int measure(void)
 	return 0;
 }
 
-static int begins(const Text *statement, const char *with)
+static Access reserved(void)
 {
-	return statement->length >= strlen(with) && memcmp(statement->text, with, strlen(with)) == 0;
+	return follows ? RESERVED | READ_ONLY_ADMIN : RESERVED;
 }
 
-static int is(const Text *statement, const char *text)
-{
-	return statement->length == strlen(text) && begins(statement, text);
-}
-
-/* The privileges that the statements of RDS's procedures need (`procedures.rs`). Users may call those anyway. */
-static Access needed_by(const Text *statement)
-{
-	if (begins(statement, "KILL "))
-		return CONNECTION_ADMIN;
-	/* The server stores these without the word SESSION. */
-	if (is(statement, "SET sql_log_bin = 1") || (opt_readonly && is(statement, "SET sql_log_bin = 0")))
-		return BINLOG_ADMIN;
-	if (is(statement, "SET GLOBAL innodb_buffer_pool_dump_now = ON") ||
-		is(statement, "SET GLOBAL innodb_buffer_pool_load_now = ON") ||
-		is(statement, "SET GLOBAL innodb_buffer_pool_load_abort = ON"))
-		return SUPER;
-	return 0;
-}
+static const Access NEEDED[] = {
+	[KILLS] = CONNECTION_ADMIN, [SKIPS_LOG] = BINLOG_ADMIN, [SETS_GLOBAL] = SUPER, [WRITES_ON_FOLLOWER] = READ_ONLY_ADMIN,
+	[PAUSES_REPLICA] = REPLICATION_ADMIN,
+};
 
 static int run_statement(void *self, THD *thd, unsigned *next)
 {
-	Access *access = access_of(thd), held = *access & RESERVED;
+	Access *access = access_of(thd), taken = reserved(), held = *access & taken;
 
-	*access = (*access & ~RESERVED) | (is_admin(thd) ? needed_by(thd_query_string(thd)) : 0);
+	*access = (*access & ~taken) | (is_admin(thd) ? NEEDED[need_of(*thd_query_string(thd))] : 0);
 	int failed = next_statement(self, thd, next);
-	*access = (*access & ~RESERVED) | held;
+	*access = (*access & ~taken) | held;
 	return failed;
 }
 
@@ -136,26 +112,10 @@ static void notice(THD *thd, unsigned class, const void *event)
 		return;
 	/* A definer has its host in the place of an address. */
 	if (thd_client_ip(thd) != NULL)
-		*access_of(thd) &= ~RESERVED;
+		*access_of(thd) &= ~reserved();
 	/* The server's own threads have no account. The applier of an external source comes by the socket, as the node does. */
 	else if (*account_of(thd) && !is_admin(thd))
-		*access_of(thd) &= ~RESERVED | BINLOG_REPLAY;
-}
-
-/* The entry of a virtual function, made writable. Its page may hold variables too, so it stays so. */
-static void **entry_of(const char *table_name, const char *function_name)
-{
-	void **table = dlsym(RTLD_DEFAULT, table_name), *function = dlsym(RTLD_DEFAULT, function_name);
-	const uintptr_t page = sysconf(_SC_PAGESIZE);
-	const ElfW(Sym) *symbol = NULL;
-	Dl_info info;
-
-	if (!table || !function || !dladdr1(table, &info, (void **) &symbol, RTLD_DL_SYMENT) || !symbol)
-		return NULL;
-	for (void **entry = table; entry < table + symbol->st_size / sizeof *table; entry++)
-		if (*entry == function)
-			return mprotect((void *) ((uintptr_t) entry & -page), page, PROT_READ | PROT_WRITE) == 0 ? entry : NULL;
-	return NULL;
+		*access_of(thd) &= ~reserved() | BINLOG_REPLAY;
 }
 
 static int begin(void *plugin)
@@ -185,7 +145,7 @@ static const struct
 
 Plugin _maria_plugin_declarations_[] = {
 	{AUDIT, &about, "rds_limits", "Quorate", "Keeps SUPER and FILE from users", LICENSE_GPL, begin, NULL,
-	 0x0100, NULL, NULL, "1.0", STABLE},
+	 0x0100, NULL, variables, "1.0", STABLE},
 	{0},
 };
 int _maria_plugin_interface_version_ = 0x010f;

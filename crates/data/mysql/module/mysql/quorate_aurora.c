@@ -14,47 +14,13 @@
 #include <time.h>
 #include <unistd.h>
 
-typedef struct THD THD;
+#include "plugin.h"
+
 typedef struct TABLE TABLE;
 typedef struct Field Field;
 typedef struct CHARSET_INFO CHARSET_INFO;
 
-/* plugin.h */
-enum { DAEMON = 3, INFORMATION_SCHEMA = 4 };
-enum { BOOL = 1, TEXT = 5, READ_ONLY = 0x200, NOT_SHOWN = 0x400 };
-enum { LICENSE_GPL = 1 };
-
-typedef struct
-{
-	int flags;
-	const char *name;
-	const char *comment;
-	void *check;
-	void (*update)(THD *thd, void *variable, void *at, const void *given);
-	void *value;
-	const char *initial;
-} Variable;
-
-typedef struct
-{
-	int type;
-	const void *about;
-	const char *name;
-	const char *author;
-	const char *description;
-	int license;
-	int (*init)(void *of);
-	int (*check_uninstall)(void *of);
-	int (*deinit)(void *of);
-	unsigned version;
-	void *status;
-	Variable **variables;
-	void *reserved;
-	unsigned long flags;
-} Plugin;
-
 /* table.h, field_types.h */
-enum { IS_NULLABLE = 1 };
 enum { TYPE_DOUBLE = 5, TYPE_NULL = 6, TYPE_DATETIME = 12, TYPE_STRING = 254 };
 
 typedef struct
@@ -81,7 +47,6 @@ typedef struct
 	long long microseconds;
 } Moment;
 
-extern char server_version[];
 extern const CHARSET_INFO *system_charset_info;
 extern Plugin builtin_innobase_plugin[];
 extern _Bool keep_row(THD *thd, TABLE *table) __asm__("_Z25schema_table_store_recordP3THDP5TABLE");
@@ -90,31 +55,18 @@ extern int put_text(Field *field, const char *text, size_t length, const CHARSET
 /* In the time zone of the session. */
 extern void put_moment(Field *field, const Moment *moment)
 	__asm__("_ZN33Field_temporal_with_date_and_time15store_timestampEPK10my_timeval");
-extern void put_null(Field *field, long row) __asm__("_ZN5Field8set_nullEl");
+extern int put_number(Field *field, const char *text, size_t length, const CHARSET_INFO *set)
+	__asm__("_ZN12Field_double5storeEPKcmPK12CHARSET_INFO");
+extern int describe_result(void *function, const char *property, const void *value)
+	__asm__("_ZN22mysql_udf_metadata_imp10result_setEP8UDF_INITPKcPv");
 
-/* Plugins of these two types must name the server's exact version. */
 static int interface;
 
 static char *server_id;
 static char *version;
 static char reads;
 
-/* The members as the node tells them: `NAME SESSION,…`, the writer first. What it tells later has a place of its own. */
-static char *members_told;
-static char members[1 << 16];
-static pthread_mutex_t members_lock = PTHREAD_MUTEX_INITIALIZER;
-
-static void take_members(THD *thd, void *variable, void *at, const void *given)
-{
-	const char *text = *(char *const *) given;
-
-	(void) thd;
-	(void) variable;
-	pthread_mutex_lock(&members_lock);
-	snprintf(members, sizeof(members), "%s", text ? text : "");
-	pthread_mutex_unlock(&members_lock);
-	*(char **) at = members;
-}
+#include "../replica_host_status.h"
 
 static Variable *variables[] = {
 	&(Variable){TEXT | READ_ONLY, "server_id", "The DB instance identifier.", NULL, NULL, &server_id, ""},
@@ -137,14 +89,16 @@ static int show_whether_it_reads(void *of)
 	return 0;
 }
 
-enum { SERVER_ID, SESSION_ID, CPU, REPLICA_LAG, LAST_UPDATE, COLUMNS };
-
 static Column columns[COLUMNS + 1] = {
 	{"SERVER_ID", 100, TYPE_STRING, 0, 0, "", 0},
 	{"SESSION_ID", 100, TYPE_STRING, 0, 0, "", 0},
-	{"CPU", 21, TYPE_DOUBLE, 0, IS_NULLABLE, "", 0},
-	{"REPLICA_LAG_IN_MILLISECONDS", 21, TYPE_DOUBLE, 0, IS_NULLABLE, "", 0},
+	{"CPU", 21, TYPE_DOUBLE, 0, 0, "", 0},
+	{"REPLICA_LAG_IN_MILLISECONDS", 21, TYPE_DOUBLE, 0, 0, "", 0},
 	{"LAST_UPDATE_TIMESTAMP", 0, TYPE_DATETIME, 0, 0, "", 0},
+	{"IS_CURRENT", 21, TYPE_DOUBLE, 0, 0, "", 0},
+	{"MASTER_SLAVE_LATENCY_IN_MICROSECONDS", 21, TYPE_DOUBLE, 0, 0, "", 0},
+	{"LOG_STREAM_SPEED_IN_KiB_PER_SECOND", 21, TYPE_DOUBLE, 0, 0, "", 0},
+	{"CURRENT_REPLAY_LATENCY_IN_MICROSECONDS", 21, TYPE_DOUBLE, 0, 0, "", 0},
 	{NULL, 0, TYPE_NULL, 0, 0, NULL, 0},
 };
 
@@ -220,41 +174,21 @@ static int is_found(void *list)
 	return found;
 }
 
+static int keep_member(THD *thd, TABLE *table, const char **values)
+{
+	Field **fields = ((Field ***) table)[fields_at];
+
+	put_moment(fields[LAST_UPDATE], &(Moment){time(NULL), 0});
+	for (int at = 0; at < COLUMNS; at++)
+		if (at != LAST_UPDATE)
+			(columns[at].type == TYPE_DOUBLE ? put_number : put_text)(fields[at], values[at], strlen(values[at]), system_charset_info);
+	return keep_row(thd, table);
+}
+
 static int fill(THD *thd, void *list, void *condition)
 {
-	char told[sizeof(members)];
-	char *rest = told;
-	char *member;
-	int is_writer = 1;
-	TABLE *table;
-	Field **fields;
-
 	(void) condition;
-	if (!is_found(list))
-		return 0;
-	table = ((TABLE **) list)[table_at];
-	fields = ((Field ***) table)[fields_at];
-	pthread_mutex_lock(&members_lock);
-	snprintf(told, sizeof(told), "%s", members_told ? members_told : "");
-	pthread_mutex_unlock(&members_lock);
-	while ((member = strsep(&rest, ",")) != NULL)
-	{
-		const Moment now = {time(NULL), 0};
-		char *name = strsep(&member, " ");
-		const char *session = is_writer ? "MASTER_SESSION_ID" : member;
-
-		if (!*name || !session)
-			continue;
-		put_text(fields[SERVER_ID], name, strlen(name), system_charset_info);
-		put_text(fields[SESSION_ID], session, strlen(session), system_charset_info);
-		put_null(fields[CPU], 0);
-		put_null(fields[REPLICA_LAG], 0);
-		put_moment(fields[LAST_UPDATE], &now);
-		if (keep_row(thd, table))
-			return 1;
-		is_writer = 0;
-	}
-	return 0;
+	return is_found(list) && for_each_member(thd, ((TABLE **) list)[table_at], keep_member);
 }
 
 static int describe(void *of)
@@ -273,30 +207,11 @@ Plugin _mysql_plugin_declarations_[] = {
 	{INFORMATION_SCHEMA, &interface, "REPLICA_HOST_STATUS", ABOUT, describe, NULL, NULL, 0x0100, NULL, NULL, NULL, 0},
 	{0},
 };
-int _mysql_plugin_interface_version_ = 0x010b;
-int _mysql_sizeof_struct_st_plugin_ = sizeof(Plugin);
-
-/* Reads a number and the dot after it. With _GNU_SOURCE, sscanf and strtol of glibc 2.38 are symbols that older roots lack. */
-static int next_number(const char **text)
-{
-	int number = 0;
-
-	while (**text >= '0' && **text <= '9')
-		number = number * 10 + *(*text)++ - '0';
-	if (**text == '.')
-		++*text;
-	return number;
-}
 
 /* Runs when the plugin is loaded, before the server reads its declarations. */
 __attribute__((constructor)) static void fit_to_server(void)
 {
-	const char *text = server_version;
-	int major = next_number(&text);
-	int minor = next_number(&text);
-	int patch = next_number(&text);
-
-	interface = (major * 10000 + minor * 100 + patch) << 8;
+	interface = exact_interface();
 }
 
 /* udf: SELECT aurora_version(). */
@@ -305,8 +220,8 @@ char *aurora_version(void *of, void *arguments, char *result, unsigned long *len
 
 char aurora_version_init(void *of, void *arguments, char *message)
 {
-	(void) of, (void) arguments, (void) message;
-	return 0;
+	(void) arguments, (void) message;
+	return describe_result(of, "charset", "utf8mb4") != 0;
 }
 
 char *aurora_version(void *of, void *arguments, char *result, unsigned long *length, char *is_null, char *error)

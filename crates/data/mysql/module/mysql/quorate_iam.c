@@ -5,42 +5,9 @@
  * Clients send the token as it is, so none is asked for without TLS. What is used of the server was held against the programs of
  * 8.0, 8.4 and 9.7. A node looks for its names in each program before it gives it the plugin (`plugin.rs`).
  */
-typedef struct THD THD;
+#include "plugin.h"
 
-/* plugin.h */
-enum { AUTHENTICATION = 7 };
-enum { TEXT = 5, READ_ONLY = 0x200, NO_VARIABLE = 0x400 };
-enum { LICENSE_GPL = 1 };
 enum { WARNING = 1 };
-
-typedef struct
-{
-	int flags;
-	const char *name;
-	const char *comment;
-	void *check;
-	void *update;
-	void *value;
-	const char *initial;
-} Variable;
-
-typedef struct
-{
-	int type;
-	const void *about;
-	const char *name;
-	const char *author;
-	const char *description;
-	int license;
-	int (*init)(void *of);
-	int (*check_uninstall)(void *of);
-	int (*deinit)(void *of);
-	unsigned version;
-	void *status;
-	Variable **variables;
-	void *reserved;
-	unsigned long flags;
-} Plugin;
 
 /* plugin_auth_common.h, plugin_auth.h: of what is known of a user no more than is used. */
 enum { LET_IN = -1, REFUSED = 0 };
@@ -74,7 +41,6 @@ typedef struct
 /* Of whom it comes, and by which way. A program has one of the two weak functions: its compiler has inlined the other. */
 typedef struct Protocol Protocol;
 typedef struct Vio Vio;
-extern THD *current_thd(void) __asm__("_Z19thd_get_current_thdv");
 extern Protocol *protocol_of(THD *thd) __asm__("_ZN3THD20get_protocol_classicEv") __attribute__((weak));
 extern int type_of_session(const THD *thd) __asm__("_ZNK3THD12get_vio_typeEv") __attribute__((weak));
 extern Vio *vio_of(Protocol *protocol) __asm__("_ZN16Protocol_classic7get_vioEv");
@@ -144,7 +110,7 @@ static int remember(void *of)
 
 static const Authentication about = {0x0201, "mysql_clear_password", authenticate, make_text, check_text, make_salt, 0, NULL};
 static Variable *variables[] = {
-	&(Variable){TEXT | READ_ONLY | NO_VARIABLE, "desk", "Where tokens are verified.", NULL, NULL, &desk, ""},
+	&(Variable){TEXT | READ_ONLY | NOT_SHOWN, "desk", "Where tokens are verified.", NULL, NULL, &desk, ""},
 	NULL
 };
 
@@ -154,5 +120,3 @@ Plugin _mysql_plugin_declarations_[] = {
 	 NULL, 0x0100, NULL, variables, NULL, 0},
 	{0},
 };
-int _mysql_plugin_interface_version_ = 0x010b;
-int _mysql_sizeof_struct_st_plugin_ = sizeof(Plugin);

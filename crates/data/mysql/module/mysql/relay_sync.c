@@ -5,7 +5,7 @@
  * The thread that receives writes the relay log and answers its source: it syncs before it says anything to anybody. Threads that
  * write no relay log are let through.
  *
- * On a writer, only the standby's answers count (`outsiders.h`).
+ * On a writer, only the standby's answers count (`outsiders.h`). Appliers avoid spatial indexes (`spatial_lookups.h`).
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "../outsiders.h"
+#include "spatial_lookups.h"
 
 /* `relay_log` of the server's configuration. */
 #define RELAY_LOG "/relay."

@@ -45,9 +45,15 @@ pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
     );
     let stop = order("", "state = 'stopped', behind = NULL") + &say("Replication is stopped.");
     let others = [
-        ("rds_start_replication()", start("", false)),
+        (
+            "rds_start_replication()",
+            unless_replica("START", "Replication is started.", &start("", false)),
+        ),
         ("rds_skip_repl_error()", start(&no_error, true)),
-        ("rds_stop_replication()", stop),
+        (
+            "rds_stop_replication()",
+            unless_replica("STOP", "Replication is stopped.", &stop),
+        ),
         ("rds_replica_status()", status(flavour)),
     ];
     let all = twice.chain(others.map(|(signature, body)| (signature.to_owned(), body)));
@@ -56,6 +62,14 @@ pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
         DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;";
     all.map(|(signature, body)| (signature, format!("{begin} {body} END")))
         .collect()
+}
+
+/// A read replica starts or stops the engine's own replication instead. `rds_limits` refuses that on other followers.
+fn unless_replica(verb: &str, message: &str, otherwise: &str) -> String {
+    format!(
+        "IF @@GLOBAL.read_only THEN {verb} REPLICA; {} ELSE {otherwise} END IF;",
+        say(message)
+    )
 }
 
 fn by_gtid(flavour: Flavour) -> Vec<(String, String)> {

@@ -54,6 +54,8 @@ impl Source {
 pub struct FollowState {
     /// Whether it receives and applies at this moment.
     pub streaming: bool,
+    /// Whether receiver and applier are both stopped, and not by an error of the applier.
+    pub is_stopped: bool,
     /// Whether all that it received is applied.
     pub caught_up: bool,
     /// Whole seconds since the last applied event was logged; none when that is unknown.

@@ -136,6 +136,9 @@ pub(super) async fn follow_state(
     Ok(Some(FollowState {
         streaming: status.get("Slave_IO_Running") == "Yes"
             && status.get("Slave_SQL_Running") == "Yes",
+        is_stopped: status.get("Slave_IO_Running") == "No"
+            && status.get("Slave_SQL_Running") == "No"
+            && errno("Last_SQL_Errno").is_none(),
         caught_up: status.get("Gtid_IO_Pos") == applied(server).await?,
         seconds: status.number("Seconds_Behind_Master"),
         trouble: errno("Last_SQL_Errno").map(Trouble::Applying).or(receiving),

@@ -147,6 +147,7 @@ pub(super) async fn follow_state(
     if server.is_stray() {
         return Ok(Some(FollowState {
             streaming: false,
+            is_stopped: false,
             caught_up: false,
             seconds: None,
             trouble: Some(Trouble::Receiving(NOT_THERE)),
@@ -163,6 +164,9 @@ pub(super) async fn follow_state(
     Ok(Some(FollowState {
         streaming: status.get("Replica_IO_Running") == "Yes"
             && status.get("Replica_SQL_Running") == "Yes",
+        is_stopped: status.get("Replica_IO_Running") == "No"
+            && status.get("Replica_SQL_Running") == "No"
+            && applying.is_none(),
         caught_up: status.has_applied(server).await?,
         seconds: status.get("Seconds_Behind_Source").parse().ok(),
         trouble: applying.or(receiving),
