@@ -10,6 +10,7 @@ from harness.aurora import Clusters
 from harness.aws import error_of
 from harness.ledger import Ledger
 from harness.mysql import MysqlClusters, check_tables
+from harness.upgrades import failing_after_the_check
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
@@ -122,9 +123,8 @@ def test_an_upgrade_that_fails_leaves_the_cluster_as_it_was(clusters, later):
     clusters.wait("odds", lambda found: found["Status"] == "available", "available")
     assert odds.one("select pg_postmaster_start_time()") == started
     odds.ask("drop table odd")
-    # Nobody knows of this before the data is brought over: later versions have no such column.
-    odds.ask("create view odd as select buffers_backend from pg_stat_bgwriter")
-    upgrade(clusters, "odds", later)
+    with failing_after_the_check(odds):
+        upgrade(clusters, "odds", later)
     wait_event(clusters, "odds", "buffers_backend")
     assert clusters.wait("odds", lambda found: found["Status"] == "available", "available")["EngineVersion"] == version
     odds.serves()

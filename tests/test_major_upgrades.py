@@ -10,6 +10,7 @@ from harness.aws import MASTER, PASSWORD, error_of
 from harness.database import Database
 from harness.faults import wait_in_sync
 from harness.mysql import MysqlDatabase, check_tables
+from harness.upgrades import failing_after_the_check
 from harness.poll import until
 from harness.region import OUTSIDE_TMP
 
@@ -143,9 +144,8 @@ def test_an_upgrade_that_cannot_be_leaves_the_instance_as_it_was(region, rds, la
     assert books.one("select pg_postmaster_start_time()") == started
     books.ask("drop table odd")
 
-    # Nobody knows of this before the data is brought over: later versions have no such column.
-    books.ask("create view odd as select buffers_backend from pg_stat_bgwriter")
-    upgrade(rds, "books", later)
+    with failing_after_the_check(books):
+        upgrade(rds, "books", later)
     rds.wait_event("books", "buffers_backend", UPGRADED_S)
     assert rds.wait_available("books")["EngineVersion"] == version
     assert books.one("select pg_postmaster_start_time()") > started
@@ -250,9 +250,9 @@ def test_a_replicas_zone_that_dies_meanwhile_comes_back_with_the_later_version(r
 
 def test_replicas_keep_their_version_when_their_source_does(region, rds, later):
     lamp = make(region, rds, "lamp")
-    lamp.ask("create view odd as select buffers_backend from pg_stat_bgwriter")
     copy = Database(region, rds.replica("lamp-copy", "lamp"))
-    upgrade(rds, "lamp", later)
+    with failing_after_the_check(lamp):
+        upgrade(rds, "lamp", later)
     rds.wait_event("lamp-copy", "keeps its version", UPGRADED_S)
     version = rds.wait_available("lamp")["EngineVersion"]
     assert rds.wait_available("lamp-copy")["EngineVersion"] == version != later

@@ -39,6 +39,8 @@ const MODULES: [(&str, &[&str]); 2] = [
             "closed_tables.c",
             "statements.c",
             "roles.c",
+            "unlogged.c",
+            "upgrade.c",
             "function_privileges.sql",
             "master_user.c",
         ],

@@ -214,6 +214,8 @@ static void utility(void *planned, const char *text, bool read_only, int context
 	if (strcmp(tag, "CREATE TABLESPACE") == 0 && !superuser())
 		refuse_tablespace();
 	is_elevated = is_allowed(tag, statement, user);
+	if (strstr(tag, "TABLE") || strstr(tag, "SEQUENCE") || strcmp(tag, "SELECT INTO") == 0)
+		log_unlogged(&call);
 	pass_on(&call, is_elevated);
 	log_sequences(tag, text);
 	if (!is_elevated)
@@ -232,7 +234,10 @@ static void utility(void *planned, const char *text, bool read_only, int context
 void _PG_init(void)
 {
 	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
-	ProcessUtility_hook = utility;
+	ProcessUtility_hook = IsBinaryUpgrade ? upgrade_utility : utility;
+	if (IsBinaryUpgrade)
+		return;
+	define_logging();
 	watch_calls();
 	close_tables();
 	RegisterXactCallback(keep_names_apart, NULL);

@@ -70,9 +70,12 @@ impl PostgresUpgrade {
             }
         }
         running.stop(StopMode::Fast, EMPTY_WAIT).await?;
-        // Users' libraries are loaded, as some cannot be later. Ours have no business there.
-        let account = &self.new.account;
-        config.write(&self.place, account, &Modules::default(), Some(false))
+        // Users' libraries are loaded, as some cannot be later. Of ours only `module/upgrade.c` is at work there.
+        let modules = Modules {
+            commit_guard: None,
+            ..Modules::provide(&self.new, &self.place).await
+        };
+        config.write(&self.place, &self.new.account, &modules, Some(false))
     }
 
     /// Checks that the data can be brought over, while its server runs.
@@ -81,7 +84,11 @@ impl PostgresUpgrade {
     /// [`EngineError::Tool`] says why it cannot.
     pub async fn check(&self, server: &RunningPostgres) -> Result<(), EngineError> {
         refuse_logical_slots(server).await?;
-        self.run(&self.place, &["--check"]).await
+        self.run(&self.place, |old| self.pg_upgrade(old, &["--check"]))
+            .await?;
+        // That check misses whatever only fails as the schema is restored.
+        let port = server.config().await.listen.port();
+        self.run(&self.place, |_| self.rehearsal(port)).await
     }
 
     /// Brings the data over; durable when this returns. No server runs on it. `config` is what it ran with.
@@ -100,11 +107,52 @@ impl PostgresUpgrade {
         let account = &self.old.account;
         self.paths.clear(account).await?;
         config.write(&self.paths, account, &Modules::default(), Some(false))?;
-        self.run(&self.paths, &[]).await
+        self.run(&self.paths, |old| self.pg_upgrade(old, &[])).await
     }
 
-    /// Runs the tool, which holds the lock of `locked`.
-    async fn run(&self, locked: &MemberPaths, options: &[&str]) -> Result<(), EngineError> {
+    fn pg_upgrade(&self, old_bin: &Path, options: &[&str]) -> Vec<OsString> {
+        let new = &self.new.install;
+        let mut command = vec![new.program("pg_upgrade").into()];
+        for (name, value) in [
+            ("--old-bindir", old_bin),
+            ("--new-bindir", new.bin()),
+            ("--old-datadir", &self.paths.data()),
+            ("--new-datadir", &self.place.data()),
+            ("--socketdir", self.place.socket()),
+            ("--username", Path::new(ADMIN_ROLE)),
+        ] {
+            command.extend([OsString::from(name), value.into()]);
+        }
+        command.extend(options.iter().map(OsString::from));
+        command
+    }
+
+    fn rehearsal(&self, port: u16) -> Vec<OsString> {
+        let mut command = ["/bin/sh", "-c", include_str!("rehearse.sh"), "rehearse"]
+            .map(OsString::from)
+            .to_vec();
+        // Beside the data, so outside a cluster's volume.
+        let copy = self.paths.root().join("rehearsal");
+        command.extend(
+            [
+                self.new.install.bin(),
+                &self.place.data(),
+                &copy,
+                self.place.socket(),
+                self.paths.socket(),
+            ]
+            .map(OsString::from),
+        );
+        command.extend([port.to_string().into(), ADMIN_ROLE.into()]);
+        command
+    }
+
+    /// Runs a command, which holds the lock of `locked`. `tool` gets the folder of the earlier version's programs.
+    async fn run(
+        &self,
+        locked: &MemberPaths,
+        tool: impl FnOnce(&Path) -> Vec<OsString>,
+    ) -> Result<(), EngineError> {
         let (paths, place) = (&self.paths, &self.place);
         let [folder, socket] = paths.folder().shown();
         let shown = [folder, socket, place.socket(), &self.new.modules];
@@ -123,18 +171,7 @@ impl PostgresUpgrade {
             }
             None => Vec::new(),
         };
-        command.push(new.program("pg_upgrade").into());
-        for (name, value) in [
-            ("--old-bindir", programs.bin.as_path()),
-            ("--new-bindir", new.bin()),
-            ("--old-datadir", &paths.data()),
-            ("--new-datadir", &place.data()),
-            ("--socketdir", place.socket()),
-            ("--username", Path::new(ADMIN_ROLE)),
-        ] {
-            command.extend([OsString::from(name), value.into()]);
-        }
-        command.extend(options.iter().map(OsString::from));
+        command.extend(tool(&programs.bin));
         strays::wait_unlocked(locked.folder(), &locked.data()).await?;
         let log = place.root().join("log/pg_upgrade.log");
         let (output, tail) = LogTail::open(&log, account)?;
