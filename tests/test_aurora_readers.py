@@ -162,7 +162,7 @@ def test_readers_take_over_running_and_the_volume_recovers_to_the_same_rows(clus
 
 def test_a_reader_gets_the_log_that_never_reached_it_from_the_volume(clusters, writer):
     name = clusters.readers(NAME)[0]
-    writer.ask("create unlogged table fleeting as select 1 as n")
+    writer.ask("set aurora.log_unlogged_tables = off; create unlogged table fleeting as select 1 as n")
     senders = ask_as_admin(writer, "select pid from pg_stat_replication").split()
     for sender in senders:
         os.kill(int(sender), signal.SIGSTOP)

@@ -96,6 +96,7 @@ def test_the_space_of_dropped_and_truncated_tables_comes_back(make_region):
 
     # 60 MB each that do not compress. Without a log, whose last gigabyte would stay for readers.
     noise = "select string_agg(sha512((n || '.' || k)::bytea), '') from generate_series(1, 15) k"
+    database.ask("alter database shop set aurora.log_unlogged_tables = off")
     for table in ("dropped", "emptied"):
         database.ask(f"create unlogged table {table} as select ({noise}) from generate_series(1, 60000) n")
         database.ask(f"vacuum full {table}")

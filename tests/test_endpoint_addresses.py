@@ -1,6 +1,7 @@
 """Where endpoints are: at the usual port, each database at an address that leads to it alone."""
 
 import socket
+import time
 
 import pytest
 from harness import ports
@@ -8,6 +9,7 @@ from harness.aurora import Clusters
 from harness.aws import Rds, error_of
 from harness.caches import Caches, connect, primary_of, reader_of
 from harness.database import Database
+from harness.poll import until
 
 pytestmark = pytest.mark.rotates(3, "details of connections, beyond the main path")
 
@@ -108,6 +110,14 @@ def test_a_port_is_not_taken_from_another_instance(narrow):
         port = busy.getsockname()[1]
         code, _, _ = error_of(rds.api.modify_db_instance, DBInstanceIdentifier="port-2", DBPortNumber=port)
         assert code == "InvalidParameterValue"
-    moved = rds.modify("port-2", DBPortNumber=free)
+    # A port changes at once, and takes no pending change along.
+    window = "{0}:01:00-{0}:02:00".format(time.strftime("%a", time.gmtime(time.time() + 3 * 86_400)))
+    pending = {"AllocatedStorage": 50, "CACertificateIdentifier": "rds-ca-rsa4096-g1"}
+    later = {**pending, "PreferredMaintenanceWindow": window, "PreferredBackupWindow": "05:00-06:00"}
+    rds.api.modify_db_instance(DBInstanceIdentifier="port-2", DBPortNumber=free, **later)
+    until(lambda: rds.describe("port-2")["Endpoint"]["Port"] != other, 60, "the instance has moved")
+    moved = rds.wait_available("port-2")
+    assert moved["PendingModifiedValues"] == pending
+    assert pending.items() <= rds.modify("port-2").items()
     assert moved["Endpoint"]["Port"] == free != other
     assert Database(narrow, rds.describe("port-1")).one("select current_database()") == "shop"

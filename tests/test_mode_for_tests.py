@@ -131,6 +131,13 @@ def test_the_nearest_version_stands_in_and_an_event_says_so(region):
         assert rds.create(engine, Engine=engine, EngineVersion=version, **group)["EngineVersion"] == version
         assert f"runs in place of {version}" in str(rds.api.describe_events()["Events"])
     assert Database(region, rds.describe("postgres")).one("show max_connections") == "77"
+
+    def upgrade(to):
+        return rds.api.modify_db_instance(DBInstanceIdentifier="postgres", EngineVersion=to)["DBInstance"]
+
+    assert upgrade("11.5")["EngineVersion"] == "11.5"
+    assert "AllowMajorVersionUpgrade" in error_of(upgrade, to="12.1")[2]
+    assert "Cannot find upgrade target from 11.5" in error_of(upgrade, to="11.4")[2]
     old = caches.create_group("old", replicas=0, EngineVersion="5.0.6", CacheParameterGroupName="default.redis5.0")
     assert connect(primary_of(old)).ping()
     assert caches.cluster("old-001")["EngineVersion"] == "5.0.6"

@@ -303,3 +303,21 @@ def test_a_replica_that_had_more_than_its_sources_successor_is_copied_afresh(reg
     replica.wait("select count(*) from stock", 1, within=120)
     for name in ("ahead", "leading"):
         rds.delete(name)
+
+
+def test_a_replica_whose_replay_waits_for_a_query_is_not_rebuilt(region, rds):
+    group = {"DBParameterGroupName": "patient"}
+    rds.api.create_db_parameter_group(**group, DBParameterGroupFamily="postgres15", Description="waits for ever")
+    forever = {"ParameterName": "max_standby_streaming_delay", "ParameterValue": "-1", "ApplyMethod": "immediate"}
+    rds.api.modify_db_parameter_group(**group, Parameters=[forever])
+    busy = Database(region, rds.create("busy", **group))
+    busy.ask("create table orders as select 1 n")
+    reports = Database(region, rds.replica("reports", "busy"))
+    with reports.connect() as report, report.transaction():
+        report.execute("select * from orders")
+        busy.ask("truncate orders")
+        reports.wait("select count(*) from pg_locks where not granted", 1)
+        rds.api.reboot_db_instance(DBInstanceIdentifier="busy")
+        # A follower without a stream is copied afresh after 12 s.
+        assert report.execute("select n, pg_sleep(30) from orders").fetchone()[0] == 1
+    reports.wait("select count(*) from orders", 0)

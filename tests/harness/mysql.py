@@ -6,6 +6,7 @@ from . import roots
 from .aurora import Clusters, endpoint_of
 from .aws import MASTER, PASSWORD, Rds
 from .database import CONNECT_S, Database
+from .poll import holds
 
 # What a server says that takes no writes (ER_OPTION_PREVENTS_STATEMENT).
 _READ_ONLY = 1290
@@ -115,3 +116,18 @@ def check_tables(database):
     # Logs as tables have no checks.
     wrong = [row for row in wrong if "doesn't support check" not in row[3]]
     assert not wrong, wrong
+
+
+def check_pause(rds, source, replica):
+    """Pauses a read replica over a change of the new table `paused`, and resumes it."""
+
+    def shows(status):
+        rds.wait(replica.identifier, lambda found: found["StatusInfos"][0]["Status"] == status, status)
+
+    replica.ask("call mysql.rds_stop_replication")
+    source.ask("create table paused as select 1 n")
+    shows("stopped")
+    holds(lambda: not replica.ask("show tables like 'paused'"), 2, "the replica stands still")
+    replica.ask("call mysql.rds_start_replication")
+    shows("replicating")
+    replica.wait("select n from paused", 1)

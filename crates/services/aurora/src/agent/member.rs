@@ -50,6 +50,8 @@ pub(super) struct Member {
     pub(super) engine: Option<Engine>,
     /// The way to a source in another region.
     pub(super) relay: Option<Relay>,
+    /// The replication slot of a writer that follows a DB instance.
+    pub(super) source_slot: Option<String>,
     /// The engine ended by itself since the mount was made.
     pub(super) crashed: bool,
     /// The last epoch at which mount or engine ended for good.
@@ -112,6 +114,7 @@ impl Member {
             mount: None,
             engine: None,
             relay: None,
+            source_slot: None,
             crashed: false,
             gave_up,
             bootstrapped: false,

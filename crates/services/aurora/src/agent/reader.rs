@@ -28,6 +28,7 @@ impl Member {
     /// know of old moments only, and may have shown one from before there was a whole database.
     pub(super) async fn start_reader(&mut self, look: &Look) -> Result<(), StepError> {
         let part = Part::Reads(writer_address(look));
+        self.source_slot = None;
         forget_slots(&self.paths.data())?;
         let started = self.start_engine(look, part).await;
         if started.is_err() {
@@ -73,6 +74,9 @@ impl Member {
             return Ok(Progress::Done);
         }
         self.is_current |= following.streams;
+        if following.lag_ms != Some(0) {
+            server.cluster.end_blockers().await?;
+        }
         if look.cluster().unwritable.is_some() && !following.streams {
             return self.read_alone(look, &server).await;
         }

@@ -4,10 +4,10 @@
 
 use std::net::SocketAddr;
 
-use quorate_rds::agent::StepError;
+use quorate_rds::agent::{StepError, replica_slot};
 use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::{Cluster, ClusterFollowing};
-use quorate_rds::model::Contact;
+use quorate_rds::model::{Contact, Instance};
 
 use crate::agent::engine::{Following, Part, Server};
 use crate::agent::look::Look;
@@ -57,7 +57,7 @@ impl Member {
         Ok(Some(following))
     }
 
-    /// Where the writer of another cluster is followed.
+    /// Where the writer of another cluster, or the primary of a DB instance, is followed.
     async fn writer_of(
         &mut self,
         look: &Look,
@@ -81,6 +81,19 @@ impl Member {
             return Ok(Some(
                 host.keep_relay(&mut self.relay, replica, writer).await?,
             ));
+        }
+        if let Some(instance) = host
+            .catalog
+            .view()
+            .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
+            .pop()
+        {
+            self.source_slot = Some(replica_slot(replica));
+            let topology = &instance.record.topology;
+            return Ok(topology
+                .primary_member()
+                .filter(|_| topology.is_followable())
+                .and_then(|primary| primary.address));
         }
         let clusters = host.catalog.view().list::<Cluster>()?;
         let mut clusters = clusters.iter().map(|stored| &stored.record);

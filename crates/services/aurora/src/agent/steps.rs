@@ -55,7 +55,7 @@ impl Member {
                 return Ok(Progress::Waiting);
             }
             MemberStep::MountReader => self.mount_reader(look).await?,
-            MemberStep::Initialize => self.initialize(look).await?,
+            MemberStep::Initialize => return self.initialize(look).await,
             MemberStep::StartWriter => self.start_writer(look).await?,
             MemberStep::StartReader => self.start_reader(look).await?,
             MemberStep::Restart => self.restart(look).await?,
@@ -216,19 +216,25 @@ impl Member {
         Ok(())
     }
 
-    async fn initialize(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn initialize(&mut self, look: &Look) -> Result<Progress, StepError> {
         if self.paths.data().join(INITIALIZED).exists() {
-            return self.start_writer(look).await;
+            return self.start_writer(look).await.map(|()| Progress::Done);
         }
-        self.tell_state(
-            look,
-            AuroraEngineState::Starting,
-            Some(String::from("creating an empty database")),
-        );
-        look.engine().make_files(self, look).await?;
+        if let Some(id) = &look.cluster().instance_snapshot {
+            if self.import_snapshot(look, id).await? == Progress::Waiting {
+                return Ok(Progress::Waiting);
+            }
+        } else {
+            self.tell_state(
+                look,
+                AuroraEngineState::Starting,
+                Some(String::from("creating an empty database")),
+            );
+            look.engine().make_files(self, look).await?;
+        }
         std::fs::write(self.paths.data().join(INITIALIZED), b"")
             .map_err(quorate_engines::EngineError::io("mark the volume as made"))?;
-        Ok(())
+        Ok(Progress::Done)
     }
 
     /// Starts the engine over the mount.
@@ -292,5 +298,5 @@ impl Member {
     }
 }
 
-/// Says that an empty database was made to its end.
+/// Says that the volume's first files are complete.
 const INITIALIZED: &str = "quorate.initialized";

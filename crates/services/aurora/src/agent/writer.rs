@@ -8,8 +8,7 @@ use quorate_mysql::UNREPEATABLE;
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
 use quorate_rds::clusters::records;
-use quorate_rds::model::EventCategory;
-use quorate_rds::model::ParametersApplied;
+use quorate_rds::model::{EventCategory, ParametersApplied};
 use tokio::time::Instant;
 
 use crate::agent::engine::{Part, Server};
@@ -225,6 +224,7 @@ impl Member {
                 engine.members = members;
             }
         }
+        server.cluster.keep_lags(self, look).await?;
         server.sql.keep_password_users().await?;
         let taken = server.sql.settings_taken().await?;
         let applied = ParametersApplied::of(digest, taken, Some(&look.groups()), &self.withheld);

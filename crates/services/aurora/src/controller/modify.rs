@@ -20,7 +20,7 @@ pub(super) fn plan_modification(world: &World, stored: &Stored<Cluster>) -> Opti
     let due = cluster.pending.apply_now
         || is_within_window(&cluster.settings.maintenance_window, world.now);
     take_port(world, stored)
-        .or_else(|| take_password(world, stored).filter(|_| due))
+        .or_else(|| take_password(world, stored))
         .or_else(|| take_token_logins(world, stored).filter(|_| due))
         .or_else(|| {
             let new_id = cluster.pending.new_id.as_deref().filter(|_| due)?;

@@ -28,7 +28,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
         }
         _ => None,
     };
-    let days = if world.aurora.backs_up {
+    let days = if world.aurora.backs_up && !upgrade.is_of_restore {
         cluster.settings.backup_retention_days
     } else {
         0

@@ -136,7 +136,7 @@ pub fn decide_member_status(
     let settled = runs && member.order.is_none();
     let available = Status::Available;
     match member.status {
-        Status::Creating if runs => {
+        Status::Creating if runs && cluster.upgrades.of_restore().is_none() => {
             moved(available, "DB instance created", EventCategory::Creation)
         }
         Status::Creating
@@ -272,6 +272,7 @@ mod tests {
         cluster.status = ClusterStatus::Upgrading;
         cluster.members.get_mut("m1").unwrap().status = Status::Upgrading;
         cluster.upgrades.present = Some(quorate_rds::clusters::model::ClusterUpgrade {
+            is_of_restore: false,
             major: quorate_rds::model::MajorUpgrade::new("17.5".into(), None, "g".into()),
             member_group: None,
         });

@@ -4,10 +4,11 @@ use std::fs;
 
 use tokio::task::spawn_blocking;
 
-use quorate_archive::ObjectName;
+use quorate_archive::{Archive, ObjectName};
 use quorate_engines::{EngineError, MemberPaths, image};
 
 use crate::agent::driver::StepError;
+use crate::agent::host::AgentHost;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::snapshot::SnapshotError;
@@ -31,6 +32,27 @@ impl Member {
         look: &Look,
         restore: &Restore,
     ) -> Result<MemberPaths, StepError> {
+        let place = self.paths.prepare_image(&self.host.account)?;
+        let prepare = async {
+            self.prepare_place(&place)?;
+            look.engine().prepare_copy(self, look, &place).await
+        };
+        self.host.fetch_snapshot(restore, &place, prepare).await?;
+        Ok(place)
+    }
+}
+
+impl AgentHost {
+    /// Puts a snapshot's files into an empty data folder. `prepare` runs if the engine's tool has yet to make a database of them.
+    ///
+    /// # Errors
+    /// Why the archive could not be read, or the folder not written.
+    pub async fn fetch_snapshot(
+        &self,
+        restore: &Restore,
+        place: &MemberPaths,
+        prepare: impl Future<Output = Result<(), StepError>>,
+    ) -> Result<(), StepError> {
         let failed = |e| match e {
             SnapshotError::Engine(e) => StepError::Engine(e),
             other => StepError::Configuration(format!(
@@ -38,14 +60,17 @@ impl Member {
                 restore.snapshot
             )),
         };
-        let place = self.paths.prepare_image(&self.host.account)?;
-        let is_unprepared = self.unpack(&restore.object, &place).await.map_err(failed)?;
-        if is_unprepared {
-            self.prepare_place(&place)?;
-            look.engine().prepare_copy(self, look, &place).await?;
-            self.hand_over(&place).await.map_err(failed)?;
+        if self.unpack(&restore.object, place).await.map_err(failed)? {
+            prepare.await?;
+            self.hand_over(place).await.map_err(failed)?;
         }
-        Ok(place)
+        Ok(())
+    }
+
+    pub(crate) fn archive(&self) -> Result<Archive, SnapshotError> {
+        self.archive
+            .clone()
+            .ok_or_else(|| SnapshotError::NoArchive(self.config.node.to_string()))
     }
 
     /// True if the engine's tool has yet to prepare the data.
@@ -55,7 +80,7 @@ impl Member {
         place: &MemberPaths,
     ) -> Result<bool, SnapshotError> {
         let archive = self.archive()?;
-        let (data, account) = (place.data(), self.host.account.clone());
+        let (data, account) = (place.data(), self.account.clone());
         if object.is_manifest() {
             account.make_private_dir(&data)?;
             let is_unprepared = packs::unpack(&archive, object, &data).await?;
@@ -72,7 +97,7 @@ impl Member {
 
     /// Gives the data to the engines' account, and syncs it.
     async fn hand_over(&self, place: &MemberPaths) -> Result<(), SnapshotError> {
-        let (data, account) = (place.data(), self.host.account.clone());
+        let (data, account) = (place.data(), self.account.clone());
         Ok(spawn_blocking(move || image::hand_over(&data, &account)).await??)
     }
 }

@@ -69,6 +69,7 @@ impl AgentHost {
             engines: installs.versions(),
             volumes_refused: volumes_refused(),
             knows_serverless: true,
+            knows_migrations: true,
             reads_packs: true,
             describes_engines: true,
             prepares_snapshots: !installs.mysql.iter().any(MysqlInstall::lacks_backup_tool),

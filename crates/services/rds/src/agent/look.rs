@@ -8,7 +8,7 @@ use crate::agent::driver::StepError;
 use crate::agent::facts::lineage;
 use crate::agent::host::AgentHost;
 use crate::catalogue::AUDIT_OPTION;
-use crate::clusters::model::ClusterParameterGroup;
+use crate::clusters::model::{Cluster, ClusterParameterGroup};
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::{member_endpoint_id, protocol_of};
 use crate::decide::member::UpstreamFacts;
@@ -45,6 +45,7 @@ impl Look {
             .into_iter()
             .map(|stored| stored.record);
         let abroad = followers.filter(|follower| follower.source == resource_id);
+        let clusters = view.select(|it: &Cluster| it.followed() == Some(resource_id))?;
         let replicas = view
             .lookup(&stored.id, |it: &Instance| {
                 it.source.as_ref() == Some(&stored.id)
@@ -52,6 +53,7 @@ impl Look {
             .into_iter()
             .map(|replica| replica.record.resource_id)
             .chain(abroad.filter_map(|follower| follower.replica))
+            .chain(clusters.into_iter().map(|it| it.record.resource_id))
             .collect();
         let source = match &stored.record.source {
             Some(id) => view.read(id)?.map(|source| source.record),

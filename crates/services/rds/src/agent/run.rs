@@ -21,6 +21,7 @@ impl AgentHost {
         crate::agent::cancel::route(self, router);
         crate::agent::mysql::route(self, router);
         crate::agent::logs::route(self, router);
+        crate::agent::reports::route(self, router);
         crate::agent::log_check::route(self, router);
         crate::regions::route(&self.catalog, &self.links, self.issuer.clone(), router);
     }

@@ -34,7 +34,8 @@ pub(crate) fn standby_slot(node: &NodeId) -> String {
 }
 
 /// The slot through which a read replica follows.
-pub(crate) fn replica_slot(resource_id: &str) -> String {
+#[must_use]
+pub fn replica_slot(resource_id: &str) -> String {
     format!("replica_{}", resource_id.to_lowercase().replace('-', "_"))
 }
 

@@ -189,8 +189,7 @@ impl Member {
     }
 
     pub(crate) fn archive(&self) -> Result<Archive, SnapshotError> {
-        let node = || SnapshotError::NoArchive(self.host.config.node.to_string());
-        self.host.archive.clone().ok_or_else(node)
+        self.host.archive()
     }
 
     async fn note_taken(

@@ -48,6 +48,7 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "CopyDBSnapshot" => snapshot::copy(context).await,
         "DeleteDBSnapshot" => snapshot::delete(context).await,
         "DescribeDBSnapshotAttributes" => describe_attributes::<Snapshot>(context).await,
+        "ModifyDBSnapshot" => snapshot::modify(context).await,
         "ModifyDBSnapshotAttribute" => modify_attribute::<Snapshot>(context).await,
         "RestoreDBInstanceFromDBSnapshot" => snapshot::restore(context).await,
         "RestoreDBInstanceToPointInTime" => snapshot::restore_to_point_in_time(context).await,

@@ -24,6 +24,7 @@ mod log_file;
 mod maintenance;
 pub(crate) mod master_secret;
 pub mod members;
+mod migration;
 pub(crate) mod moment;
 pub(crate) mod option_group;
 pub(crate) mod parameter_group;

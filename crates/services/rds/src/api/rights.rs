@@ -21,7 +21,7 @@ const RULES: &[Rule] = &[
     ("RestoreDBInstanceToPointInTime",
         "TargetDBInstanceIdentifier=db SourceDBInstanceIdentifier=db SourceDbiResourceId=id SourceDBInstanceAutomatedBackupsArn=id"),
     ("StartDBInstanceAutomatedBackupsReplication StopDBInstanceAutomatedBackupsReplication", "SourceDBInstanceArn=db"),
-    ("CreateDBSnapshot DescribeDBSnapshots DeleteDBSnapshot DescribeDBSnapshotAttributes ModifyDBSnapshotAttribute",
+    ("CreateDBSnapshot DescribeDBSnapshots DeleteDBSnapshot ModifyDBSnapshot DescribeDBSnapshotAttributes ModifyDBSnapshotAttribute",
         "DBSnapshotIdentifier=snapshot"),
     ("CopyDBSnapshot", "TargetDBSnapshotIdentifier=snapshot SourceDBSnapshotIdentifier=snapshot"),
     ("CreateDBCluster DescribeDBClusters ModifyDBCluster FailoverDBCluster StopDBCluster StartDBCluster",

@@ -15,6 +15,9 @@ pub const AURORA_MYSQL: &str = "aurora-mysql";
 
 /// How versions of `aurora-mysql` begin, on AWS as well.
 const AURORA_BEGINNING: &str = "8.0.mysql_aurora.3";
+/// The same for Aurora MySQL 8.4, which only MySQL of that series runs.
+const AURORA_8_4_BEGINNING: &str = "8.4.mysql_aurora.8.4";
+const AURORA_MARK: &str = ".mysql_aurora.";
 /// The separator between that and the program's version, where MariaDB stands in for MySQL.
 const MARIADB_MARK: &str = ".mariadb.";
 /// As above, where MySQL itself runs a cluster.
@@ -131,6 +134,14 @@ impl ApiEngine {
         }
     }
 
+    /// All its versions for a version of a program, the newest last. MySQL 8.4 serves both major versions of Aurora MySQL.
+    pub fn engine_versions(self, program: Program, version: &str) -> impl Iterator<Item = String> {
+        let is_8_4 = (self, program) == (ApiEngine::AuroraMysql, Program::Mysql)
+            && version.starts_with("8.4.");
+        std::iter::once(self.engine_version(program, version))
+            .chain(is_8_4.then(|| format!("{AURORA_8_4_BEGINNING}{MYSQL_MARK}{version}")))
+    }
+
     /// The programs that serve it; the first one when a region has all of them.
     #[must_use]
     pub fn programs(self) -> &'static [Program] {
@@ -173,7 +184,7 @@ impl Program {
     /// The program that an engine's version means.
     #[must_use]
     pub fn of_version(engine_version: &str) -> Program {
-        if engine_version.contains(MYSQL_MARK) {
+        if engine_version.contains(MYSQL_MARK) || engine_version.starts_with(AURORA_8_4_BEGINNING) {
             return Program::Mysql;
         }
         let stands_for_mysql =
@@ -193,6 +204,20 @@ impl Program {
             _ => Program::Postgres,
         }
     }
+}
+
+fn aurora_beginning(version: &str) -> Option<&'static str> {
+    [AURORA_BEGINNING, AURORA_8_4_BEGINNING]
+        .into_iter()
+        .find(|beginning| version.starts_with(beginning))
+}
+
+/// Aurora's own part of one of AWS's versions, as in `3.08.0`. A version that names its program stays whole.
+#[must_use]
+pub fn aurora_version(told: &str) -> &str {
+    told.split_once(AURORA_MARK)
+        .filter(|_| marked(told).is_none())
+        .map_or(told, |(_, own)| own)
 }
 
 /// Whether MariaDB runs this version of `mysql` or `aurora-mysql`.
@@ -245,7 +270,7 @@ pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String
 #[must_use]
 pub fn is_downgrade(told: &str, asked: &str) -> bool {
     // Versions that another program stands in for have no order here.
-    !told.starts_with(AURORA_BEGINNING)
+    aurora_beginning(told).is_none()
         && Program::of_version(told) != Program::Mariadb
         && asked != major_of(told)
         && version_key(asked) < version_key(told)
@@ -253,8 +278,8 @@ pub fn is_downgrade(told: &str, asked: &str) -> bool {
 
 /// Whether a version does what another one does that hosts need not have: minor versions only mend, and of MySQL there is one.
 fn stands_for(engine_version: &str, asked: &str) -> bool {
-    if engine_version.starts_with(AURORA_BEGINNING) {
-        return asked.starts_with(AURORA_BEGINNING) && marked(asked).is_none();
+    if let Some(beginning) = aurora_beginning(engine_version) {
+        return asked.starts_with(beginning) && marked(asked).is_none();
     }
     let is_number = |part: &str| part.parse::<u32>().is_ok();
     let is_minor = asked.contains('.') && asked.split('.').all(is_number);
@@ -265,13 +290,17 @@ fn stands_for(engine_version: &str, asked: &str) -> bool {
         && (is_mysql || version_key(asked) < version_key(engine_version))
 }
 
-/// The major version: `15` of `15.18`, `10.11` of `10.11.19`, `8.0` of every version of `mysql` and `aurora-mysql`.
+/// The major version: `15` of `15.18`, `10.11` of `10.11.19`, `8.0` where MariaDB stands in for MySQL.
 #[must_use]
 pub fn major_of(engine_version: &str) -> &str {
+    if let Some((major, _)) =
+        aurora_beginning(engine_version).and_then(|it| it.split_once(AURORA_MARK))
+    {
+        return major;
+    }
     if Program::of_version(engine_version) != Program::Postgres {
         let last = engine_version.rfind('.').unwrap_or(engine_version.len());
-        let is_own =
-            !engine_version.contains(MARIADB_MARK) && !engine_version.starts_with(AURORA_BEGINNING);
+        let is_own = !engine_version.contains(MARIADB_MARK);
         return if is_own {
             &engine_version[..last]
         } else {

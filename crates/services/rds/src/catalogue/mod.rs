@@ -22,8 +22,8 @@ pub use audit::{AUDIT_OPTION, AuditSetting, audit_settings};
 pub use classes::{InstanceClass, all_classes, find_class};
 pub use defaults::{ParameterDefault, find_default, parameter_defaults};
 pub use engine::{
-    AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program, family_of, is_downgrade, is_stand_in,
-    major_of, matches_version, program_version, version_asked, with_program_version,
+    AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program, aurora_version, family_of, is_downgrade,
+    is_stand_in, major_of, matches_version, program_version, version_asked, with_program_version,
 };
 pub use formula::{FormulaError, evaluate, is_formula};
 pub use libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};

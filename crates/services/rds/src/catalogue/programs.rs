@@ -54,6 +54,8 @@ pub struct Traits {
     pub(super) parameter_defaults: fn(&str) -> Vec<ParameterDefault>,
     /// Defaults of RDS that only instances with `has_later_defaults` get, because they change what statements do.
     pub later_defaults: &'static [(&'static str, &'static str)],
+    /// The same for Aurora's clusters.
+    pub later_defaults_of_clusters: &'static [(&'static str, &'static str)],
 }
 
 const POSTGRES: Traits = Traits {
@@ -89,6 +91,13 @@ const POSTGRES: Traits = Traits {
     parameters_of_aws: rules::postgres::OF_AWS,
     added_parameters: &ADDED,
     parameter_defaults: defaults::of_postgres,
+    later_defaults_of_clusters: &[
+        ("aurora.log_unlogged_tables", "on"),
+        ("max_standby_streaming_delay", "14000"),
+        ("track_functions", "pl"),
+        ("vacuum_failsafe_age", "1200000000"),
+        ("vacuum_multixact_failsafe_age", "1200000000"),
+    ],
     later_defaults: &[],
 };
 
@@ -119,6 +128,7 @@ const MARIADB: Traits = Traits {
     parameters_of_aws: rules::mysql::OF_AWS,
     added_parameters: &OF_MYSQL,
     parameter_defaults: defaults::of_mysql,
+    later_defaults_of_clusters: &[("sql_mode", "")],
     later_defaults: &[],
 };
 

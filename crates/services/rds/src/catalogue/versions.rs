@@ -49,6 +49,7 @@ pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
     let series = |version| series(program, program_version(version));
     program == Program::of_version(to)
         && series(from) == series(to)
+        && major_of(from) == major_of(to)
         && version_key(to) > version_key(from)
 }
 
@@ -62,15 +63,19 @@ pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
     program == Program::of_version(to)
         && !skips
         && is_of_other_format(engine, from, to)
+        && version_key(program_version(to)) >= version_key(program_version(from))
         && version_key(to) > version_key(from)
 }
 
-/// Whether data of one version is of another format than that of the other one. All versions of `aurora-mysql` have one major
-/// version, and MariaDB's data below it.
+/// Whether data of one version is of another format than that of the other one. A major version of `aurora-mysql` has
+/// several series of programs below it.
 #[must_use]
 pub fn is_of_other_format(engine: &str, one: &str, other: &str) -> bool {
     if engine != ApiEngine::AuroraMysql.name() {
         return major_of(one) != major_of(other);
+    }
+    if series(Program::Mysql, one) != series(Program::Mysql, other) {
+        return true;
     }
     let [one, other] = [one, other].map(|version| (Program::of_version(version), version));
     let series = |(program, version)| series(program, program_version(version));

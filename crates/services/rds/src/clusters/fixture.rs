@@ -93,6 +93,7 @@ pub fn cluster(members: u16) -> Cluster {
             copy_tags_to_snapshot: false,
             deletion_protection: false,
             http_endpoint: false,
+            has_later_defaults: false,
             scaling: None,
             iam_authentication: false,
             security_groups: Vec::new(),
@@ -123,6 +124,7 @@ pub fn cluster(members: u16) -> Cluster {
         upgrades: ClusterUpgrades::default(),
         credentials_applied: Some(verifier.fingerprint()),
         unrepeatable_at: None,
+        instance_snapshot: None,
         key_lock: None,
         members,
     }

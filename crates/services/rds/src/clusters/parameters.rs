@@ -82,6 +82,15 @@ pub fn member_parameters(
         force_ssl: force_ssl(version, Some(merged)),
         token_logins: cluster.settings.iam_authentication,
     };
+    let later = Program::of_version(version)
+        .traits()
+        .later_defaults_of_clusters;
+    for (name, value) in later.iter().filter(|_| cluster.settings.has_later_defaults) {
+        wanted
+            .settings
+            .entry((*name).to_owned())
+            .or_insert_with(|| (*value).to_owned());
+    }
     if let Some(scaling) = cluster.scaling_of(member) {
         size_for_serverless(&mut wanted.settings, Program::of_version(version), scaling);
     }

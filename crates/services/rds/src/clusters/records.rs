@@ -18,8 +18,7 @@ use crate::catalogue::Program;
 use crate::clusters::model::{
     Cluster, ClusterMember, ClusterUpgrade, MemberDesired, MemberOrder, Volume,
 };
-use crate::model::Secret;
-use crate::model::{Desired, MemberState, ParametersApplied};
+use crate::model::{Desired, MemberState, ParametersApplied, Secret};
 
 /// Replaces a cluster's record, with the endpoints that differ from those of the record as read.
 pub fn change(stored: &Stored<Cluster>, record: &Cluster) -> Txn {
@@ -103,6 +102,7 @@ pub fn writer_serves(cluster: &Cluster, at: &At<'_>, address: SocketAddr) -> Opt
     let mut record = running(cluster, at, address)?;
     record.serving = Some(at.epoch);
     record.created = true;
+    record.instance_snapshot = None;
     Some(record)
 }
 
@@ -178,6 +178,7 @@ pub fn upgraded(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let ClusterUpgrade {
         major,
         member_group,
+        ..
     } = record.upgrades.present.take()?;
     record.epoch = cluster.epoch.next();
     record.upgrades.last = Some(record.epoch);

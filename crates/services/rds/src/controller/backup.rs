@@ -198,7 +198,11 @@ fn plan_failure(world: &World, snapshot: &Stored<Snapshot>) -> Plan {
 
 /// Lets a snapshot go, unless something is being made from it.
 fn plan_end(world: &World, snapshot: &Stored<Snapshot>) -> Option<Plan> {
-    let is_read = restores(world).any(|restore| restore.snapshot == snapshot.id);
+    let is_read = restores(world).any(|restore| restore.snapshot == snapshot.id)
+        || world
+            .clusters
+            .iter()
+            .any(|it| it.record.instance_snapshot.as_ref() == Some(&snapshot.id));
     (!is_read).then(|| Plan {
         txn: Txn::new().replace(snapshot, &deleting(&snapshot.record)),
         what: format!("removing snapshot {}", snapshot.id),

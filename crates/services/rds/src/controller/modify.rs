@@ -2,6 +2,7 @@
 
 use quorate_base::is_within_window;
 use quorate_control::{Endpoint, Plan, Stored, Txn};
+use quorate_wire::members::Holder;
 
 use crate::clusters::model::MemberName;
 use crate::clusters::multi_az::change_endpoints;
@@ -11,7 +12,9 @@ use crate::controller::plan::{change, closed_endpoint};
 use crate::controller::upgrade::{begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade};
 use crate::controller::world::World;
 use crate::decide::renewal::decide_renewal;
-use crate::model::{Desired, EventCategory, FormerName, Instance, Order, PendingChanges, Status};
+use crate::model::{
+    Desired, EventCategory, FormerName, Instance, Order, PendingChanges, Settings, Status,
+};
 
 /// The next change of a modification: taking it on, or ordering the restart that it needs.
 pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
@@ -52,10 +55,11 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
         ..instance.pending.clone()
     }
     .is_empty();
-    let due = instance.pending.apply_now
-        || instance.pending.master_verifier.is_some()
-        || instance.pending.endpoint.is_some()
+    let all_due = instance.pending.apply_now
         || is_within_window(&instance.settings.maintenance_window, world.now);
+    let due = all_due
+        || instance.pending.master_verifier.is_some()
+        || instance.pending.endpoint.is_some();
     if !due {
         return None;
     }
@@ -64,11 +68,18 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
     if password_only || password_first {
         return Some(take_password(world, stored));
     }
+    if !all_due {
+        // Nor does a port, and it takes nothing else along.
+        return Some(take(world, stored, |pending| PendingChanges {
+            endpoint: pending.endpoint.take(),
+            ..PendingChanges::default()
+        }));
+    }
     let of_replica = plan_replica_patch(world, stored);
     if of_replica.is_some() || awaits_replica(world, stored) {
         return of_replica;
     }
-    Some(plan_refusal(world, stored).unwrap_or_else(|| take_all(world, stored)))
+    Some(plan_refusal(world, stored).unwrap_or_else(|| take(world, stored, std::mem::take)))
 }
 
 fn take_password(world: &World, stored: &Stored<Instance>) -> Plan {
@@ -83,16 +94,42 @@ fn take_password(world: &World, stored: &Stored<Instance>) -> Plan {
     change(world, stored, &record, &[], "new master password")
 }
 
-fn take_all(world: &World, stored: &Stored<Instance>) -> Plan {
+fn replace<T>(setting: &mut T, by: Option<T>) {
+    if let Some(by) = by {
+        *setting = by;
+    }
+}
+
+/// The changes that depend on no other, and need no restart.
+fn set_plain(settings: &mut Settings, pending: PendingChanges) {
+    replace(&mut settings.iam_authentication, pending.iam_authentication);
+    replace(&mut settings.multi_az, pending.multi_az);
+    replace(&mut settings.subnet_group, pending.subnet_group);
+    replace(
+        &mut settings.recorded.certificate,
+        pending.certificate.map(Some),
+    );
+    if let Some(throughput) = pending.throughput {
+        settings.set_member("StorageThroughput", &[throughput]);
+    }
+    replace(
+        &mut settings.backup_retention_days,
+        pending.backup_retention_days,
+    );
+    replace(&mut settings.master_verifier, pending.master_verifier);
+}
+
+/// Puts the changes into force that `due` takes out of the pending ones.
+fn take(
+    world: &World,
+    stored: &Stored<Instance>,
+    due: fn(&mut PendingChanges) -> PendingChanges,
+) -> Plan {
     let mut record = stored.record.clone();
-    let mut pending = std::mem::take(&mut record.pending);
+    let mut pending = due(&mut record.pending);
     record.upgrade = begun_upgrade(&mut pending);
     let settings = &mut record.settings;
-    let replace = |to: &mut String, by: Option<String>| {
-        if let Some(by) = by {
-            *to = by;
-        }
-    };
+
     record.status = if pending.engine_version.is_some() || record.upgrade.is_some() {
         Status::Upgrading
     } else {
@@ -111,6 +148,10 @@ fn take_all(world: &World, stored: &Stored<Instance>) -> Plan {
     if pending.engine_version.is_some() {
         settings.version_asked = None;
     }
+    settings.iops = pending
+        .iops
+        .or(settings.iops.filter(|_| pending.storage_type.is_none()));
+    set_plain(settings, pending.clone());
     replace(&mut settings.class, pending.class);
     replace(&mut settings.storage_type, pending.storage_type);
     replace(&mut settings.engine_version, pending.engine_version);
@@ -120,17 +161,6 @@ fn take_all(world: &World, stored: &Stored<Instance>) -> Plan {
     {
         settings.allocated_storage_gib = size;
         record.storage.grown_at = Some(world.now);
-    }
-    settings.iops = pending.iops.or(settings.iops);
-    settings.iam_authentication = pending
-        .iam_authentication
-        .unwrap_or(settings.iam_authentication);
-    settings.multi_az = pending.multi_az.unwrap_or(settings.multi_az);
-    settings.backup_retention_days = pending
-        .backup_retention_days
-        .unwrap_or(settings.backup_retention_days);
-    if let Some(verifier) = pending.master_verifier {
-        settings.master_verifier = verifier;
     }
     let asked = pending.endpoint.unwrap_or(record.endpoint);
     // Another endpoint may have come to this address since it was asked for.

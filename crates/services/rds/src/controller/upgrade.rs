@@ -104,7 +104,12 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
         UpgradeStage::Saving(id) => world.snapshots.get(id).map(|saved| saved.record.status),
         _ => None,
     };
-    let days = instance.settings.backup_retention_days;
+    // A restore has its snapshot already.
+    let days = if instance.status == Status::Creating {
+        0
+    } else {
+        instance.settings.backup_retention_days
+    };
     let mut record = instance.clone();
     let enter = |stage| {
         Some(MajorUpgrade {

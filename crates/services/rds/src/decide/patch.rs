@@ -48,6 +48,7 @@ mod tests {
             engines: versions.iter().map(engine).collect(),
             volumes_refused: None,
             knows_serverless: true,
+            knows_migrations: true,
             reads_packs: true,
             prepares_snapshots: true,
             describes_engines: true,

@@ -38,6 +38,9 @@ pub struct Host {
     /// Whether the node knows Serverless and the Data API. Another one would drop their settings from a cluster's record.
     #[serde(default)]
     pub knows_serverless: bool,
+    /// Whether the node restores into later versions and into Aurora, and gives clusters Aurora's defaults.
+    #[serde(default)]
+    pub knows_migrations: bool,
 }
 
 /// An engine that a host can run.

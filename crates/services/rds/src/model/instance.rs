@@ -37,6 +37,9 @@ pub struct Instance {
     pub status_detail: Option<String>,
     /// The instance that this one is a read replica of. Cleared by promotion.
     pub source: Option<String>,
+    /// Whether a user has called `mysql.rds_stop_replication` on this read replica.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replication_paused: bool,
     /// Members, primary, epoch.
     pub topology: Topology,
     /// Where clients reach it. It changes only with its port, or when a name changes hands.
@@ -135,6 +138,15 @@ pub struct PendingChanges {
     /// The version that users see in place of `engine_version`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
+    /// `DBSubnetGroupName`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet_group: Option<String>,
+    /// `CACertificateIdentifier`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<String>,
+    /// `StorageThroughput`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throughput: Option<String>,
 }
 
 impl PendingChanges {
@@ -194,6 +206,7 @@ impl Instance {
             status: Status::Creating,
             status_detail: None,
             source: None,
+            is_replication_paused: false,
             topology: Topology {
                 epoch: quorate_base::Epoch::FIRST,
                 ..Topology::default()

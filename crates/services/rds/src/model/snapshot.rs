@@ -27,6 +27,9 @@ pub struct Snapshot {
     pub instance_created_at: UnixMillis,
     /// The instance's settings at the time.
     pub settings: Settings,
+    /// The later major version that `ModifyDBSnapshot` gave it. Its data is upgraded with each restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgraded_to: Option<String>,
     /// Whether it was taken by itself: it goes by the instance's retention.
     #[serde(default)]
     pub automated: bool,
@@ -99,6 +102,7 @@ impl Snapshot {
             instance_resource_id: instance.resource_id.clone(),
             instance_created_at: instance.created_at,
             settings: instance.settings.clone(),
+            upgraded_to: None,
             automated: false,
             replica: None,
             created_at: now,

@@ -14,20 +14,21 @@ use async_trait::async_trait;
 use quorate_base::Boxed;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_mysql::{
-    AuroraFacts, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole,
-    MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
+    AuroraFacts, Blockers, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths,
+    MysqlRole, MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
     RunningMysql, Source, admin_password, bootstrap, follow, has_logged_unrepeatable,
     install_in_place, keep_applying, keep_configuration, keep_external_source, keep_logs, keep_up,
     server_id, stand_alone,
 };
 use quorate_rds::agent::{StepError, listen_address};
-use quorate_rds::catalogue::Program;
+use quorate_rds::catalogue::{Program, aurora_version};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
 use quorate_region::EngineIssuer;
 use tokio::time::Instant;
 
 use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, limits};
+use crate::agent::lags::Lags;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 
@@ -42,6 +43,8 @@ const MADE_WITH: &str = "quorate.lower-case";
 pub(in crate::agent) struct ClusterMysql {
     pub(in crate::agent) running: Arc<RunningMysql>,
     followed: Mutex<Followed>,
+    lags: tokio::sync::Mutex<Lags>,
+    blockers: tokio::sync::Mutex<Blockers>,
 }
 
 #[derive(Default)]
@@ -63,6 +66,11 @@ impl ClusterEngine for Mysql {
 
     async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
         member.make_mysql_files(look).await
+    }
+
+    async fn prepare_snapshot(&self, member: &Member, look: &Look) -> Result<(), StepError> {
+        let server = MysqlServer::new(member.mysql(look)?, member.mysql_paths()?, limits(look));
+        Ok(server.prepare_copy().await?)
     }
 
     async fn launch(
@@ -106,12 +114,23 @@ impl ClusterServer for ClusterMysql {
     async fn give_parameters(
         &self,
         member: &Member,
-        look: &Look,
+        _look: &Look,
         wanted: MemberParameters,
     ) -> Result<(), StepError> {
         let settings = with_table_names(&member.paths.data(), wanted.settings)?;
-        self.running.set_parameters(settings).await?;
-        Ok(self.running.tell_members(&look.members_told()).await?)
+        Ok(self.running.set_parameters(settings).await?)
+    }
+
+    async fn keep_lags(&self, member: &Member, look: &Look) -> Result<(), EngineError> {
+        let mut lags = self.lags.lock().await;
+        lags.refresh(&member.host, look).await;
+        self.running
+            .tell_members(&lags.added_to(&look.members_told()))
+            .await
+    }
+
+    async fn end_blockers(&self) -> Result<(), EngineError> {
+        self.blockers.lock().await.end_overdue(&self.running).await
     }
 
     async fn keep_source(&self, _member: &Member, writer: SocketAddr) -> Result<bool, StepError> {
@@ -212,7 +231,7 @@ impl Member {
             reads_only: false,
             aurora: Some(AuroraFacts {
                 instance: look.name().to_owned(),
-                version: look.cluster().settings.engine_version.clone(),
+                version: aurora_version(look.cluster().settings.version_told()).to_owned(),
                 members: look.members_told(),
             }),
             token_desk: self.host.base.token_desk(&self.resource_id),
@@ -222,6 +241,8 @@ impl Member {
         Ok(Arc::new(ClusterMysql {
             running: Arc::new(running),
             followed: Mutex::default(),
+            lags: tokio::sync::Mutex::default(),
+            blockers: tokio::sync::Mutex::default(),
         }))
     }
 
@@ -236,7 +257,10 @@ impl Member {
         let config = MysqlConfig {
             listen,
             server_id: server_id(&self.resource_id),
-            parameters: look.later_parameters(&self.host, wanted)?.settings,
+            parameters: with_table_names(
+                &self.paths.data(),
+                look.later_parameters(&self.host, wanted)?.settings,
+            )?,
             role: self.writing(look, false)?,
             reads_only: false,
             aurora: None,
@@ -372,6 +396,7 @@ mod tests {
     #[test]
     fn a_lag_is_what_is_surely_not_exceeded() {
         let state = |caught_up, seconds| FollowState {
+            is_stopped: false,
             streaming: true,
             caught_up,
             seconds,

@@ -78,6 +78,10 @@ impl ClusterEngine for Postgres {
         Ok(tools.initdb_in_place().await?)
     }
 
+    async fn prepare_snapshot(&self, _member: &Member, _look: &Look) -> Result<(), StepError> {
+        Ok(())
+    }
+
     async fn launch(
         &self,
         member: &Member,
@@ -125,6 +129,14 @@ impl ClusterServer for RunningPostgres {
         wanted: MemberParameters,
     ) -> Result<(), StepError> {
         member.give_postgres_parameters(look, self, wanted).await
+    }
+
+    async fn keep_lags(&self, _member: &Member, _look: &Look) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    async fn end_blockers(&self) -> Result<(), EngineError> {
+        Ok(())
     }
 
     async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError> {
@@ -377,7 +389,7 @@ impl Member {
             host: writer.ip().to_string(),
             port: writer.port(),
             server_name: None,
-            slot: None,
+            slot: self.source_slot.clone(),
             application_name: format!(
                 "{}_{}",
                 application_name(&self.host.base.config.node),

@@ -71,6 +71,9 @@ pub(in crate::agent) trait ClusterEngine: Sync {
     /// Makes an empty database over the mount.
     async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError>;
 
+    /// Makes a database of the files of a snapshot that was stored unprepared.
+    async fn prepare_snapshot(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+
     /// Starts a server over the mount; it may still recover. Returns it with its program's version.
     async fn launch(
         &self,
@@ -99,6 +102,12 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
         look: &Look,
         wanted: MemberParameters,
     ) -> Result<(), StepError>;
+
+    /// Tells it how far the readers are behind, unless it knows.
+    async fn keep_lags(&self, member: &Member, look: &Look) -> Result<(), EngineError>;
+
+    /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
+    async fn end_blockers(&self) -> Result<(), EngineError>;
 
     /// Points it at the writer that it is to follow. True when it had another one, or none.
     async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError>;

@@ -104,6 +104,7 @@ impl Region {
             }],
             volumes_refused: None,
             knows_serverless: true,
+            knows_migrations: true,
             reads_packs: true,
             prepares_snapshots: true,
             describes_engines: true,

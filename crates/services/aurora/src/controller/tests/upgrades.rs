@@ -2,8 +2,7 @@
 
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, ClusterUpgrade};
 use quorate_rds::clusters::records::{self, At};
-use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{MajorUpgrade, MemberState, Status, UpgradeStage};
+use quorate_rds::model::{MajorUpgrade, MemberState, SnapshotStatus, Status, UpgradeStage};
 
 use super::region::Region;
 
@@ -18,6 +17,7 @@ async fn asked() -> Region {
             cluster.pending.upgrade = Some(ClusterUpgrade {
                 major: MajorUpgrade::new("17.5".into(), None, "g17".into()),
                 member_group: Some("m17".into()),
+                is_of_restore: false,
             });
         })
         .await;

@@ -63,6 +63,7 @@ impl Member {
             .await?;
         let is_replica = facts.is_replica;
         if is_replica {
+            server.allow_pausing().await?;
             // Replicas of its own begin with what it has. It may stand still for that, and answer nothing.
             self.keep_snapshots(look).await?;
             if self.taking.is_some() {
@@ -70,7 +71,9 @@ impl Member {
             }
         }
         let state = keep_applying(server).await?;
-        let streaming = state.is_some_and(|state| state.streaming);
+
+        let is_stopped = state.is_some_and(|state| state.is_stopped);
+        let is_paused = is_replica && self.record_pause(look, is_stopped).await?;
         self.watch_data(look).await;
         self.storage_full = self.follower_lacks_room(facts);
         // After the state was read: a standby that has applied everything is not ready before this has been looked at.
@@ -91,18 +94,21 @@ impl Member {
         self.tell(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
-            streaming,
+            streaming: state.is_some_and(|state| state.streaming),
             lag_bytes: None,
             lag_ms: state.and_then(lag_ms),
             storage_full: self.storage_full,
             takeover,
-            detail: renewal
+            detail: is_paused
+                .then(|| String::from("it is paused until CALL mysql.rds_start_replication"))
+                .or(renewal)
                 .or(trouble(state))
                 .or(self.starts.withheld.trouble())
                 .or(wait.map(|wait| wait.to_string())),
             data: self.data_report(),
         });
         if let Some(upstream) = &facts.upstream
+            && !is_paused
             && self.keep_source(look, server, upstream).await?
         {
             return Ok(Progress::Done);
@@ -115,27 +121,59 @@ impl Member {
             self.report_stopped_applier(look, code).await?;
         }
         self.set_state(look, MemberState::Running, None).await?;
-        if is_replica {
-            if self.open_replica(look).await? || self.keep_version(look).await? {
-                return Ok(Progress::Done);
-            }
-            if self.keep_upgrade(look, server.clone()).await?
-                || self.keep_mysql_parameters(look, server).await?
-            {
-                return Ok(Progress::Done);
-            }
-            self.keep_audit(look, server).await?;
-            keep_configuration(server).await?;
-        } else {
+        if !is_replica {
             self.give_mysql_parameters(look, server).await?;
+        } else if self.maintain_replica(look, server, is_paused).await? {
+            return Ok(Progress::Done);
         }
         keep_own_accounts(server, None).await?;
         // After a failover the archive goes on in a standby's log.
         keep_logs(server, self.archived_until()?).await?;
+        if is_paused {
+            self.stream.started();
+            return Ok(Progress::Steady);
+        }
         if let Some(upstream) = facts.upstream.as_ref().filter(|_| differs) {
             return self.seed(look, upstream).await;
         }
         self.keep_receiving(look, facts, server, state).await
+    }
+
+    /// Whether a user has paused this replica. The catalog is told, for the API's status.
+    async fn record_pause(&self, look: &Look, is_stopped: bool) -> Result<bool, StepError> {
+        let was_started = self
+            .engine
+            .as_ref()
+            .is_some_and(|engine| engine.follows.is_some());
+        let is_paused = was_started && is_stopped;
+        if is_paused != look.instance().is_replication_paused {
+            look.change(&self.host, None, |instance| {
+                instance.is_replication_paused = is_paused
+            })
+            .await?;
+        }
+        Ok(is_paused)
+    }
+
+    /// Keeps a read replica's version and settings as its record says. True if that took a step which ends the round.
+    async fn maintain_replica(
+        &mut self,
+        look: &Look,
+        server: &Arc<RunningMysql>,
+        is_paused: bool,
+    ) -> Result<bool, StepError> {
+        if self.open_replica(look).await?
+            || self.keep_version(look).await?
+            || self.keep_upgrade(look, server.clone()).await?
+            || self.keep_mysql_parameters(look, server).await?
+        {
+            return Ok(true);
+        }
+        self.keep_audit(look, server).await?;
+        if !is_paused {
+            keep_configuration(server).await?;
+        }
+        Ok(false)
     }
 
     /// Why a follower's data is not its source's, if it is not.
@@ -224,6 +262,8 @@ impl Member {
         if engine.follows.as_ref() == Some(&source) {
             return Ok(false);
         }
+        // The stops below are not a user's pause.
+        engine.follows = None;
         if apply_received(server).await? {
             if look.instance().topology.is_promotable(own)
                 && cannot_apply(follow_state(server).await?)

@@ -78,7 +78,10 @@ impl Member {
                 return Ok(Progress::Done);
             }
         }
-        self.watch_stream(look, facts, streaming).await
+        // A server asks for a new stream only once it has replayed what it has.
+        let is_held_back = lag.is_some_and(|lag| lag.wait.is_some());
+        self.watch_stream(look, facts, streaming || is_held_back)
+            .await
     }
 
     /// Points the engine at its upstream's present address. True when it had another.

@@ -47,12 +47,13 @@ impl Engines {
             let found = host.record.engines.into_iter();
             for engine in found {
                 for (api, program) in running(&engine.engine) {
-                    let version = api.engine_version(program, &engine.version);
-                    let entry = engines
-                        .versions
-                        .entry((api, program, version_key(&version)))
-                        .or_insert_with(|| (version, BTreeSet::new()));
-                    entry.1.insert(node.zone());
+                    for version in api.engine_versions(program, &engine.version) {
+                        let entry = engines
+                            .versions
+                            .entry((api, program, version_key(&version)))
+                            .or_insert_with(|| (version, BTreeSet::new()));
+                        entry.1.insert(node.zone());
+                    }
                 }
             }
         }
@@ -261,13 +262,21 @@ fn suits(program: Program, version: &str, zones: usize) -> (usize, Program, Reve
     } else {
         version_key(&series_of(program, program_version(version)))
     };
-    (zones, program, Reverse(series))
+    (
+        zones,
+        program,
+        Reverse([version_key(major_of(version)), series].concat()),
+    )
 }
 
 /// The advice for adding a version, for engines whose versions are those of their programs.
 fn how_to_add(engine: ApiEngine, version: &str) -> String {
     if engine == ApiEngine::AuroraMysql {
-        return String::new();
+        return if version.starts_with("8.4") {
+            how_to_add(ApiEngine::Mysql, "8.4")
+        } else {
+            String::new()
+        };
     }
     let image = engine.programs()[0].name();
     format!(". Add it on the hosts that should run it: quorate engine add {image}:{version}")

@@ -51,7 +51,12 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     });
     if default_only {
         // Versions stand newest first: the first of each engine that Quorate has modules for is its default.
-        shown.sort_by_key(|(engine, version)| (*engine, lacks_modules(version)));
+        // That of Aurora MySQL is of 8.0, as for a request without a version.
+        let is_later =
+            |engine, version| engine == ApiEngine::AuroraMysql && major_of(version) != "8.0";
+        shown.sort_by_key(|&(engine, version)| {
+            (engine, lacks_modules(version), is_later(engine, version))
+        });
         shown.dedup_by_key(|(engine, _)| *engine);
     }
     let key = |(engine, version): &(ApiEngine, &str)| {

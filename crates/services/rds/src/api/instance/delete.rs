@@ -18,6 +18,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         let fleet = Fleet::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         check(&stored, skips, asked)?;
+        fleet.require_no_cluster_follows(&stored)?;
         let mut instance = stored.record.clone();
         instance.status = Status::Deleting;
         instance.order = None;

@@ -152,6 +152,22 @@ impl Fleet {
         of_instances.chain(of_clusters)
     }
 
+    /// The Aurora clusters that are read replicas of an instance.
+    pub(crate) fn clusters_following<'f>(
+        &'f self,
+        instance: &'f Instance,
+    ) -> impl Iterator<Item = &'f str> {
+        self.clusters
+            .iter()
+            .filter(|cluster| cluster.record.followed() == Some(&instance.resource_id))
+            .map(|cluster| cluster.id.as_str())
+    }
+
+    /// Refuses a change that such a cluster could not follow.
+    pub(crate) fn require_no_cluster_follows(&self, stored: &Stored<Instance>) -> Result<()> {
+        self.clusters_following(&stored.record).next().map_or(Ok(()), |cluster| Err(RdsError::InvalidInstanceState(format!("DB cluster {cluster} is a read replica of DB instance {}: promote or delete it first.", stored.id))))
+    }
+
     /// An instance that is being made from this snapshot.
     pub(crate) fn restored_from(&self, snapshot: &str) -> Option<&str> {
         let reads = |instance: &&Stored<Instance>| {
@@ -208,7 +224,10 @@ impl Fleet {
     /// An instance or a cluster in a subnet group.
     pub(crate) fn user_of_subnet_group(&self, group: &str) -> Option<&str> {
         let instances = self.instances.iter();
-        let mut of_instances = instances.filter(|i| i.record.settings.subnet_group == group);
+        let mut of_instances = instances.filter(|i| {
+            i.record.settings.subnet_group == group
+                || i.record.pending.subnet_group.as_deref() == Some(group)
+        });
         let clusters = self.clusters.iter();
         let mut of_clusters = clusters.filter(|c| c.record.settings.subnet_group == group);
         of_instances

@@ -58,7 +58,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         members.modify(&context.request, settings, pending)?;
         window::change(context, settings)?;
         recorded::change(context, &settings.engine, &mut settings.recorded)?;
-        asked.plan(&stored.id, &mut instance)?;
+        asked.plan(&stored, &mut instance)?;
         write(context, fleet, &stored, &instance, txn).await
     })
     .await
@@ -74,6 +74,9 @@ fn asked(context: &Context<'_>) -> Result<Asked> {
         allocated_storage_gib: check::amount(params, "AllocatedStorage")?,
         storage_type: params.text("StorageType").map(str::to_owned),
         iops: check::iops(params)?,
+        names_retention: params.text("BackupRetentionPeriod").is_some(),
+        names_certificate: params.text("CACertificateIdentifier").is_some(),
+        names_throughput: params.text("StorageThroughput").is_some(),
         max_allocated_storage_gib: check::amount(params, "MaxAllocatedStorage")?,
         multi_az: params.boolean("MultiAZ")?,
         engine_version: params.text("EngineVersion").map(str::to_owned),
@@ -158,13 +161,21 @@ async fn take_version(
     let Some(version) = &asked.engine_version else {
         return Ok(None);
     };
+    let engines = Engines::read(context).await?;
+    let (from, allow_major) = (
+        (current.as_str(), settings.version_told()),
+        asked.allow_major,
+    );
+    if upgrade::keeps_stand_in(&engines, &settings.engine, from, version, allow_major)? {
+        asked.version_asked = asked.engine_version.replace(current.clone());
+        return Ok(None);
+    }
     let stands_for = Some(version.as_str()).filter(|v| !is_downgrade(settings.version_told(), v));
     asked.version_asked = version_asked(current, stands_for);
     if asked.version_asked.is_some() {
         asked.engine_version = Some(current.clone());
         return Ok(None);
     }
-    let engines = Engines::read(context).await?;
     // An older MySQL may run in place of the version that users are told. Tools send that version again with each change.
     let is_told = settings.version_asked.as_ref() == Some(version);
     if is_told && !engines.mysql_of_series(current).any(|own| own == version) {
@@ -172,8 +183,7 @@ async fn take_version(
         asked.engine_version = Some(current.clone());
         return Ok(None);
     }
-    let from = (current.as_str(), settings.version_told());
-    let allow_major = asked.allow_major;
+
     let target = upgrade::target(&engines, &settings.engine, from, version, allow_major)?;
     asked.engine_version = Some(target.version.clone());
     if major_of(&target.version) == major_of(current) {

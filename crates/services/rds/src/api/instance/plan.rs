@@ -1,9 +1,10 @@
 //! The plan for a modification: which settings change at once, and which wait.
 //!
-//! Pure. Settings that need no work of an engine take effect with the answer. The others go to `pending`, and the
+//! Pure. Settings that AWS changes at once take effect with the answer. The others go to `pending`, and the
 //! controller carries them out, at once or in the maintenance window.
 
-use quorate_control::EndpointAddress;
+use quorate_control::{EndpointAddress, Stored};
+use quorate_wire::members::Holder;
 
 use crate::api::instance::storage::{Storage, StorageType, check_threshold};
 use crate::api::{Result, refused};
@@ -17,6 +18,10 @@ pub(super) struct Asked {
     pub(super) allocated_storage_gib: Option<u32>,
     pub(super) storage_type: Option<String>,
     pub(super) iops: Option<u32>,
+    /// Whether it has `BackupRetentionPeriod`, which the table of members has put into the settings.
+    pub(super) names_retention: bool,
+    pub(super) names_certificate: bool,
+    pub(super) names_throughput: bool,
     pub(super) max_allocated_storage_gib: Option<u32>,
     pub(super) multi_az: Option<bool>,
     pub(super) engine_version: Option<String>,
@@ -38,14 +43,16 @@ pub(super) struct Asked {
 }
 
 impl Asked {
-    /// Applies the request to the instance with this id.
-    pub(super) fn plan(self, id: &str, instance: &mut Instance) -> Result<()> {
+    /// Applies the request to a copy of the stored instance.
+    pub(super) fn plan(self, stored: &Stored<Instance>, instance: &mut Instance) -> Result<()> {
         if instance.source.is_some() {
             self.check_replica()?;
         }
         self.change_storage(instance)?;
         self.change_settings(&mut instance.settings);
-        self.change_pending(id, instance);
+        self.change_retention(stored.record.settings.backup_retention_days, instance);
+        self.postpone(&stored.record.settings, instance);
+        self.change_pending(&stored.id, instance);
         let pending = &mut instance.pending;
         // A new password does not wait for the window, nor does a new port.
         let nothing_else = PendingChanges {
@@ -73,7 +80,51 @@ impl Asked {
         Ok(())
     }
 
-    /// Type, IOPS and upper size take effect at once; the size itself waits.
+    /// Switching backups on or off waits. Another number of days does not.
+    fn change_retention(&self, before: u32, instance: &mut Instance) {
+        if !self.names_retention {
+            return;
+        }
+        let days = &mut instance.settings.backup_retention_days;
+        let waits = !self.apply_immediately && (*days == 0) != (before == 0);
+        instance.pending.backup_retention_days = waits.then(|| std::mem::replace(days, before));
+    }
+
+    /// Moves settings that need no work to the pending ones, where AWS lets them wait.
+    fn postpone(&self, before: &Settings, instance: &mut Instance) {
+        let (settings, pending) = (&mut instance.settings, &mut instance.pending);
+        for (name, is_named, waiting) in [
+            (
+                "DBSubnetGroupName",
+                self.subnet_group.is_some(),
+                &mut pending.subnet_group,
+            ),
+            (
+                "CACertificateIdentifier",
+                self.names_certificate,
+                &mut pending.certificate,
+            ),
+            (
+                "StorageThroughput",
+                self.names_throughput,
+                &mut pending.throughput,
+            ),
+        ] {
+            if !is_named {
+                continue;
+            }
+            let in_force = before.member(name);
+            *waiting = settings
+                .member(name)
+                .pop()
+                .filter(|asked| !self.apply_immediately && !in_force.contains(asked));
+            if waiting.is_some() {
+                settings.set_member(name, &in_force);
+            }
+        }
+    }
+
+    /// The upper size takes effect at once. Type and IOPS need no work, so they do too unless they wait for the window.
     fn change_storage(&self, instance: &mut Instance) -> Result<()> {
         let (settings, pending) = (&mut instance.settings, &mut instance.pending);
         let touched = self.allocated_storage_gib.is_some()
@@ -87,12 +138,19 @@ impl Asked {
         let asked = self.allocated_storage_gib;
         let asked = asked.map(|size| grown(now, size)).transpose()?;
         let asked_kind = self.storage_type.as_ref();
-        let other_kind = asked_kind.is_some_and(|kind| *kind != settings.storage_type);
-        let kept_iops = settings.iops.filter(|_| !other_kind);
+        let planned_kind = pending
+            .storage_type
+            .as_ref()
+            .unwrap_or(&settings.storage_type);
+        let kind = asked_kind.unwrap_or(planned_kind);
+        let kept_iops = pending
+            .iops
+            .filter(|_| kind == planned_kind)
+            .or(settings.iops.filter(|_| *kind == settings.storage_type));
         let planned = asked.or(pending.allocated_storage_gib).unwrap_or(now);
         check_threshold(planned, self.max_allocated_storage_gib)?;
         let storage = Storage {
-            kind: StorageType::parse(asked_kind.unwrap_or(&settings.storage_type))?,
+            kind: StorageType::parse(kind)?,
             size_gib: planned,
             iops: self.iops.or(kept_iops),
             size_max_gib: self.max_allocated_storage_gib.or(settings
@@ -100,8 +158,15 @@ impl Asked {
                 .filter(|most| *most > planned)),
         };
         let storage = storage.checked()?;
-        storage.kind.as_str().clone_into(&mut settings.storage_type);
-        settings.iops = storage.iops;
+        if self.apply_immediately {
+            storage.kind.as_str().clone_into(&mut settings.storage_type);
+            settings.iops = storage.iops;
+        }
+        pending.storage_type =
+            Some(storage.kind.as_str().to_owned()).filter(|kind| *kind != settings.storage_type);
+        pending.iops = storage
+            .iops
+            .filter(|_| pending.storage_type.is_some() || storage.iops != settings.iops);
         settings.max_allocated_storage_gib = storage.size_max_gib;
         pending.allocated_storage_gib = Some(planned).filter(|size| *size != now);
         Ok(())

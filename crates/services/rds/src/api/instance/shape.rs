@@ -124,7 +124,11 @@ fn with_replication(element: Element, fleet: &Fleet, id: &str, instance: &Instan
     element
         .with(replicas)
         .with(crate::api::backup::replications(fleet, id))
-        .with(Element::new("ReadReplicaDBClusterIdentifiers"))
+        .with(Element::texts(
+            "ReadReplicaDBClusterIdentifiers",
+            "ReadReplicaDBClusterIdentifier",
+            fleet.clusters_following(instance),
+        ))
         .field_if(of_source, source.map(name_told))
         .with(Element::list(
             "StatusInfos",
@@ -157,6 +161,7 @@ fn replication_status(fleet: &Fleet, instance: &Instance) -> Option<(bool, &'sta
         }
         Status::Stopped | Status::Stopping => (false, "stopped"),
         Status::Failed | Status::StorageFull | Status::IncompatibleParameters => (false, "error"),
+        _ if instance.is_replication_paused => (false, "stopped"),
         _ => (true, "replicating"),
     })
 }
@@ -224,6 +229,9 @@ fn pending_values(instance: &Instance) -> Element {
         .field_if("Iops", pending.iops)
         .field_if("DBInstanceIdentifier", pending.new_id.as_ref())
         .field_if("StorageType", pending.storage_type.as_ref())
+        .field_if("StorageThroughput", pending.throughput.as_ref())
+        .field_if("CACertificateIdentifier", pending.certificate.as_ref())
+        .field_if("DBSubnetGroupName", pending.subnet_group.as_ref())
 }
 
 /// Adds the fields that are the same for every instance.

@@ -7,11 +7,14 @@ use crate::api::engines::Engines;
 use crate::api::instance::fleet::Fleet;
 use crate::api::{Context, RdsError, Result, refused};
 use crate::catalogue::{
-    ApiEngine, Program, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_of,
-    matches_version, program_version, version_asked,
+    ApiEngine, Program, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_asked,
+    major_of, matches_version, program_version, version_key,
 };
 use crate::decide::upgrade::{default_group, replicas_behind};
 use crate::model::{Host, Instance};
+
+const NEEDS_FLAG: &str =
+    "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.";
 
 /// A version that an instance or a cluster is to get.
 pub(crate) struct Target {
@@ -38,9 +41,7 @@ pub(crate) fn target(
     }
     let is_major = is_of_other_format(engine_name, current, asked);
     if is_major && !allow_major {
-        return refused(
-            "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.",
-        );
+        return refused(NEEDS_FLAG);
     }
     let engine = ApiEngine::find(engine_name);
     let present = || {
@@ -51,7 +52,9 @@ pub(crate) fn target(
     // Another minor version of the present series is one that a host has: what stands for it was told before.
     let means = |version: &&str| is_major && matches_version(version, asked);
     let found = present().find(|version| *version == asked);
-    let found = found.or_else(|| present().find(means));
+    let found = found
+        .or_else(|| present().find(means))
+        .or_else(|| engines.substitute(engine?, asked).filter(|_| is_major));
     let fits = |version: &&str| {
         if is_major {
             is_major_upgrade(engine_name, current, version)
@@ -66,8 +69,39 @@ pub(crate) fn target(
     })?;
     Ok(Target {
         version: version.to_owned(),
-        told: version_asked(version, Some(asked)),
+        told: engine.and_then(|engine| engines.told(engine, version, Some(asked))),
     })
+}
+
+/// Whether the present engine stands in for the asked version too, so that only the reported version changes. The rules of
+/// upgrades then hold between the reported versions.
+pub(crate) fn keeps_stand_in(
+    engines: &Engines,
+    engine: &str,
+    (current, told): (&str, &str),
+    asked: &str,
+    allow_major: bool,
+) -> Result<bool> {
+    let Some(engine) = ApiEngine::find(engine) else {
+        return Ok(false);
+    };
+    let stays = engines
+        .substitute(engine, asked)
+        .is_some_and(|it| major_of(it) == major_of(current));
+    let ends = engines.substitute(engine, told).is_some() && matches_version(current, asked);
+    if !stays && !ends {
+        return Ok(false);
+    }
+    let (from, to) = (version_key(told), version_key(asked));
+    if to < from && !from.starts_with(&to) {
+        return refused(format!(
+            "Cannot find upgrade target from {told} with requested version {asked}."
+        ));
+    }
+    if major_asked(engine, told) != major_asked(engine, asked) && !allow_major {
+        return refused(NEEDS_FLAG);
+    }
+    Ok(stays)
 }
 
 /// Checks that an instance can be brought to another major version, and names its parameter group from then on.
@@ -80,6 +114,7 @@ pub(super) async fn check_major(
 ) -> Result<String> {
     let instance = &stored.record;
     check_line(fleet, stored, to)?;
+    fleet.require_no_cluster_follows(stored)?;
     engines.check_capacity(context, to, None, multi_az)?;
     check_host(context, &stored.id, instance.topology.primary.as_ref(), to).await?;
     if instance.program().traits().replicates_pages {

@@ -9,11 +9,12 @@ use super::shared::PAGE;
 pub static OTHERS: [Table; 11] = [
     Table::new("snapshots", &[
         ('C', "CreateDBSnapshot"), ('L', "DescribeDBSnapshots"), ('Y', "CopyDBSnapshot"), ('D', "DeleteDBSnapshot"),
-        ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"),
+        ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"), ('M', "ModifyDBSnapshot"),
         ('c', "CreateDBClusterSnapshot"), ('l', "DescribeDBClusterSnapshots"), ('y', "CopyDBClusterSnapshot"), ('d', "DeleteDBClusterSnapshot"),
         ('d', "DescribeDBClusterSnapshotAttributes"), ('a', "ModifyDBClusterSnapshotAttribute"),
     ], &[&[
-        acted("DBSnapshotIdentifier", "CLDA"), acted("DBClusterSnapshotIdentifier", "clda"),
+        acted("EngineVersion", "M"), refused("OptionGroupName", "M", "name the option group in the restore"),
+        acted("DBSnapshotIdentifier", "CLDAM"), acted("DBClusterSnapshotIdentifier", "clda"),
         acted("DBInstanceIdentifier", "CL"), acted("DBClusterIdentifier", "cl"),
         acted("DbiResourceId", "L"), acted("DbClusterResourceId", "l"),
         acted("OptionGroupName SourceDBSnapshotIdentifier TargetDBSnapshotIdentifier", "Y"),

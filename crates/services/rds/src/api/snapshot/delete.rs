@@ -30,6 +30,16 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
                 stored.id
             )));
         }
+        if let Some(cluster) = fleet
+            .clusters
+            .iter()
+            .find(|it| it.record.instance_snapshot.as_ref() == Some(&stored.id))
+        {
+            return Err(RdsError::InvalidSnapshotState(format!(
+                "DB snapshot {} is needed until DB cluster {} has its first DB instance.",
+                stored.id, cluster.id
+            )));
+        }
         let snapshot = Snapshot {
             status: SnapshotStatus::Deleting,
             ..stored.record.clone()

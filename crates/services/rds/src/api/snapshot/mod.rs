@@ -4,8 +4,9 @@ mod copy;
 mod create;
 mod delete;
 mod describe;
+mod modify;
 mod point_in_time;
-mod read;
+pub(crate) mod read;
 mod restore;
 mod shape;
 
@@ -13,6 +14,7 @@ pub(crate) use copy::copy;
 pub(crate) use create::{create, intent};
 pub(crate) use delete::delete;
 pub(crate) use describe::describe;
+pub(crate) use modify::modify;
 pub(crate) use point_in_time::restore_to_point_in_time;
 pub(crate) use restore::restore;
 pub(crate) use shape::{snapshot_fields, source_fields};

@@ -19,7 +19,7 @@ pub(super) fn id_of(context: &Context<'_>, name: &str) -> String {
 }
 
 /// The snapshot with this identifier, or with this ARN.
-pub(super) async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Snapshot>> {
+pub(crate) async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Snapshot>> {
     let mut stored: Option<Stored<Snapshot>> = context.read(&id_of(context, name)).await?;
     if stored.is_none() && context.of_cluster {
         // Of an instance: a Multi-AZ DB cluster can begin with it.
@@ -42,7 +42,7 @@ pub(super) async fn named(context: &Context<'_>) -> Result<Stored<Snapshot>> {
 }
 
 /// Refuses snapshots that are not in the archive.
-pub(super) fn require_available(stored: &Stored<Snapshot>) -> Result<()> {
+pub(crate) fn require_available(stored: &Stored<Snapshot>) -> Result<()> {
     if stored.record.status == SnapshotStatus::Available {
         return Ok(());
     }

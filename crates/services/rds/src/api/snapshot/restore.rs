@@ -5,11 +5,12 @@ use quorate_control::{Txn, retry};
 use crate::api::engines::Engines;
 use crate::api::instance::create::{insert, intent};
 use crate::api::instance::{check, derived_settings, window};
+use crate::api::migration::later_version;
 use crate::api::snapshot::read;
 use crate::api::{Context, RdsError, Reply, Result, identifier, refused};
-use crate::catalogue::matches_version;
+use crate::catalogue::{is_minor_upgrade, matches_version};
 use crate::decide::upgrade::default_group;
-use crate::model::{Instance, Restore, Settings, name_told};
+use crate::model::{Instance, MajorUpgrade, Restore, Settings, Snapshot, name_told};
 
 /// `RestoreDBInstanceFromDBSnapshot`. Master user and password are those of the snapshot.
 pub(crate) async fn restore(context: &Context<'_>) -> Reply {
@@ -19,11 +20,12 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
     let tags = context.tags()?;
     let stored = read::named(context).await?;
     read::require_available(&stored)?;
-    let settings = settings(context, &stored.record.settings).await?;
+    let (settings, upgrade) = upgraded_settings(context, &stored.record).await?;
     let missing =
         || RdsError::InvalidSnapshotState(format!("The data of {} is missing.", stored.id));
     let object = stored.record.object.clone().ok_or_else(missing)?;
     let instance = Instance {
+        upgrade,
         // The accounts come with the data.
         credentials_applied: Some(settings.master_verifier.fingerprint()),
         restore: Some(Restore {
@@ -42,6 +44,41 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
         insert(context, &id, &instance, Txn::new().hold(&now)).await
     })
     .await
+}
+
+/// As [`settings`], with the upgrade that follows the restore if snapshot or request have a later major version.
+async fn upgraded_settings(
+    context: &Context<'_>,
+    snapshot: &Snapshot,
+) -> Result<(Settings, Option<MajorUpgrade>)> {
+    let source = &snapshot.settings;
+    let asked = context
+        .params
+        .text("EngineVersion")
+        .or(snapshot.upgraded_to.as_deref());
+    let from = (source.engine_version.as_str(), source.version_told());
+    let Some(later) = later_version(context, &source.engine, from, asked).await? else {
+        return Ok((settings(context, source).await?, None));
+    };
+    let is_minor = is_minor_upgrade(from.0, &later.version);
+    let later = Settings {
+        engine_version: later.version,
+        version_asked: later.told,
+        option_group: source.option_group.clone().filter(|_| is_minor),
+        ..source.clone()
+    };
+    let mut settings = settings(context, &later).await?;
+    if is_minor {
+        return Ok((settings, None));
+    }
+    settings.engine_version.clone_from(&source.engine_version);
+    settings.version_asked.clone_from(&source.version_asked);
+    let upgrade = MajorUpgrade::new(
+        later.engine_version,
+        later.version_asked,
+        settings.parameter_group.clone(),
+    );
+    Ok((settings, Some(upgrade)))
 }
 
 /// The settings of what is restored with what the request overrides.

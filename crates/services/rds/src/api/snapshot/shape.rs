@@ -57,7 +57,14 @@ pub(crate) fn snapshot_fields(
     snapshot: &Snapshot,
     status: &str,
 ) -> impl Iterator<Item = Element> {
-    let settings = &snapshot.settings;
+    let version_asked = snapshot
+        .upgraded_to
+        .clone()
+        .or_else(|| snapshot.settings.version_asked.clone());
+    let settings = &Settings {
+        version_asked,
+        ..snapshot.settings.clone()
+    };
     let is_whole = matches!(
         snapshot.status,
         SnapshotStatus::Available | SnapshotStatus::Deleting

@@ -16,17 +16,39 @@ async fn settings_without_engine_work_change_with_the_answer() {
     let world = world().await;
     world
         .ok(&format!(
-            "{MODIFY}&BackupRetentionPeriod=7&CopyTagsToSnapshot=true&PubliclyAccessible=true&StorageType=gp3\
+            "{MODIFY}&BackupRetentionPeriod=7&CopyTagsToSnapshot=true&PubliclyAccessible=true\
              &PreferredBackupWindow=10:00-11:00&VpcSecurityGroupIds.VpcSecurityGroupId.1=sg-2&MaxAllocatedStorage=100"
         ))
         .await;
     let instance = world.instance("one").await;
     assert!(instance.pending.is_empty() && !instance.pending.apply_now);
     assert_eq!(instance.settings.backup_retention_days, 7);
-    assert_eq!(instance.settings.storage_type, "gp3");
-    assert_eq!(instance.settings.iops, Some(3_000));
+
     assert_eq!(instance.settings.security_groups, ["sg-2"]);
     assert_eq!(instance.settings.max_allocated_storage_gib, Some(100));
+}
+
+#[tokio::test]
+async fn the_storage_type_and_the_end_of_backups_wait_for_the_window() {
+    let world = world().await;
+    let answer = world
+        .ok(&format!("{MODIFY}&StorageType=gp3&BackupRetentionPeriod=0"))
+        .await;
+    for (member, present, pending) in [
+        ("StorageType", Some("gp2"), "gp3"),
+        ("Iops", None, "3000"),
+        ("BackupRetentionPeriod", Some("1"), "0"),
+    ] {
+        assert_eq!(answer.text(&format!("DBInstance/{member}")), present);
+        assert_eq!(
+            answer.text(&format!("PendingModifiedValues/{member}")),
+            Some(pending)
+        );
+    }
+    world
+        .ok(&format!("{MODIFY}&StorageType=gp2&BackupRetentionPeriod=1"))
+        .await;
+    assert!(world.instance("one").await.pending.is_empty());
 }
 
 #[tokio::test]

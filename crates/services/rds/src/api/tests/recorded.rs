@@ -48,6 +48,31 @@ async fn what_has_no_effect_is_recorded_shown_and_changed() {
 }
 
 #[tokio::test]
+async fn what_waits_at_aws_waits_although_it_has_no_effect() {
+    let world = World::new().await;
+    world.available("one", "&StorageType=gp3").await;
+    for (name, value) in [
+        ("CACertificateIdentifier", "rds-ca-rsa4096-g1"),
+        ("StorageThroughput", "500"),
+    ] {
+        let (pending, in_force) = (
+            format!("PendingModifiedValues/{name}"),
+            format!("DBInstance/{name}"),
+        );
+        let answer = world.ok(&format!("{MODIFY}&{name}={value}")).await;
+        assert_eq!(answer.text(&pending), Some(value));
+        assert_ne!(answer.text(&in_force), Some(value));
+        let answer = world
+            .ok(&format!("{MODIFY}&{name}={value}&ApplyImmediately=true"))
+            .await;
+        assert_eq!(
+            (answer.text(&pending), answer.text(&in_force)),
+            (None, Some(value))
+        );
+    }
+}
+
+#[tokio::test]
 async fn values_that_aws_refuses_are_refused() {
     let world = World::new().await;
     for (asked, code) in [

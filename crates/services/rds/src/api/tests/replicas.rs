@@ -48,7 +48,7 @@ async fn replicas_need_backups_and_an_available_source() {
     );
     world.settle("main").await;
     world
-        .ok("Action=ModifyDBInstance&DBInstanceIdentifier=main&BackupRetentionPeriod=0")
+        .ok("Action=ModifyDBInstance&DBInstanceIdentifier=main&BackupRetentionPeriod=0&ApplyImmediately=true")
         .await;
     let (_, code, message) = world.refused(&replica("copy", "main")).await;
     assert_eq!(code, "InvalidDBInstanceState");

@@ -163,6 +163,7 @@ impl World {
                     .collect(),
                 volumes_refused: None,
                 knows_serverless: true,
+                knows_migrations: true,
                 reads_packs: true,
                 prepares_snapshots: true,
                 describes_engines: true,

@@ -79,6 +79,9 @@ pub struct Cluster {
     /// meanwhile.
     #[serde(default)]
     pub restore: Option<ClusterRestore>,
+    /// The snapshot of a DB instance whose files its first writer puts into the volume; none once it has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance_snapshot: Option<String>,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
     /// When the writer last logged a statement that gives each server other values. Readers from before need a newer view.
@@ -117,10 +120,10 @@ pub enum ClusterOrder {
     },
 }
 
-/// The cluster whose log a replica cluster's writer applies to its own volume.
+/// The cluster or DB instance whose log a replica cluster's writer applies to its own volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicationSource {
-    /// Its identifier, when the replica was asked for; its ARN if it is in another region.
+    /// Its identifier, when the replica was asked for; its ARN if it is a DB instance, or in another region.
     pub id: String,
     /// Its `resource_id`.
     pub resource_id: String,
@@ -144,6 +147,17 @@ impl Cluster {
     #[must_use]
     pub fn status_told(&self) -> &'static str {
         KeyLock::status(self.key_lock, self.status.as_str())
+    }
+
+    /// The cluster with the version that it is being restored into. Tools read that, and pass it on to `CreateDBInstance`.
+    #[must_use]
+    pub fn as_restored(&self) -> Cluster {
+        let mut cluster = self.clone();
+        if let Some(upgrade) = cluster.upgrades.present.take_if(|it| it.is_of_restore) {
+            cluster.settings.engine_version = upgrade.major.to;
+            cluster.settings.version_asked = upgrade.major.told;
+        }
+        cluster
     }
 
     /// Has all engines stop.

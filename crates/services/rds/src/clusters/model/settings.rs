@@ -58,6 +58,9 @@ pub struct ClusterSettings {
     /// `EnableHttpEndpoint`: whether the Data API serves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub http_endpoint: bool,
+    /// Whether its engine gets Aurora's defaults that earlier versions lacked. Replicas and restores have their source's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_later_defaults: bool,
     /// The bounds of its serverless members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaling: Option<Scaling>,
@@ -74,7 +77,7 @@ impl ClusterSettings {
     }
 }
 
-/// Changes that were accepted and are not in force. A port never waits for the maintenance window.
+/// Changes that were accepted and are not in force. A port or a password never waits for the maintenance window.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingClusterChanges {
     /// Whether the controller carries them out at once rather than in the maintenance window.

@@ -13,6 +13,9 @@ pub struct ClusterUpgrade {
     pub major: MajorUpgrade,
     /// The DB parameter group of all members from then on; none where they keep theirs.
     pub member_group: Option<String>,
+    /// Whether it is part of a restore into that version. It then begins with the first DB instance.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_restore: bool,
 }
 
 /// What upgrades to other major versions made of a volume's data, and the one that is under way.
@@ -27,6 +30,15 @@ pub struct ClusterUpgrades {
 }
 
 impl ClusterUpgrades {
+    /// The upgrade that a restore has yet to finish.
+    #[must_use]
+    pub fn of_restore(&self) -> Option<&MajorUpgrade> {
+        self.present
+            .as_ref()
+            .filter(|it| it.is_of_restore)
+            .map(|it| &it.major)
+    }
+
     /// Whether there never was one.
     #[must_use]
     pub fn is_none(&self) -> bool {

@@ -6,15 +6,16 @@ use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{Stored, Txn, retry};
 
 use crate::api::clusters::cluster::shape;
-use crate::api::clusters::parameter_group;
 use crate::api::clusters::restore::create_replica;
-use crate::api::clusters::{capacity, serverless};
+use crate::api::clusters::{capacity, parameter_group, serverless};
 use crate::api::engines::Engines;
 use crate::api::instance::create::master;
 use crate::api::instance::{check, tokens, window};
 use crate::api::master_secret::NewSecret;
 use crate::api::members::AURORA_CLUSTERS;
-use crate::api::{Context, RdsError, Reply, Result, identifier, ports, recorded, subnet_group};
+use crate::api::{
+    Context, RdsError, Reply, Result, identifier, migration, ports, recorded, subnet_group,
+};
 use crate::catalogue::{AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program};
 use crate::clusters::model::{
     Cluster, ClusterEndpoints, ClusterSettings, ClusterStatus, ClusterUpgrades,
@@ -114,6 +115,7 @@ pub(crate) fn intent(
         upgrades: ClusterUpgrades::default(),
         credentials_applied: None,
         unrepeatable_at: None,
+        instance_snapshot: None,
         key_lock: None,
         members: BTreeMap::new(),
     })
@@ -145,6 +147,7 @@ async fn settings(context: &Context<'_>) -> Result<(ClusterSettings, Option<NewS
         master_verifier: master.verifier,
         database_name: database_name.map(str::to_owned),
         port_asked: program.port_default(),
+        has_later_defaults: migration::earlier_node(context).await?.is_none(),
         master_secret: master.secret.as_ref().map(|secret| secret.id.clone()),
         ..ClusterSettings::default()
     };

@@ -27,6 +27,8 @@ struct Asked {
     new_id: Option<String>,
     parameter_group: Option<String>,
     engine_version: Option<String>,
+    /// Whether the present engine stands in for that version.
+    stands_in: bool,
     upgrade: Option<ClusterUpgrade>,
     minor_version: Option<String>,
 }
@@ -50,11 +52,17 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         require_available(&stored)?;
         let mut asked = asked.clone();
         let mut groups = Txn::new();
-        if let Some((upgrade, held)) = upgrade::asked(context, &stored).await? {
+        let shown = Stored {
+            record: stored.record.as_restored(),
+            ..stored.clone()
+        };
+        if upgrade::is_relabelled(context, &shown.record).await? {
+            asked.stands_in = true;
+        } else if let Some((upgrade, held)) = upgrade::asked(context, &shown).await? {
             // Version and group wait until the data is of that version.
             (asked.engine_version, asked.parameter_group) = (None, None);
             (asked.upgrade, groups) = (Some(upgrade), held);
-        } else if let Some(version) = minor_upgrade::asked(context, &stored.record).await? {
+        } else if let Some(version) = minor_upgrade::asked(context, &shown.record).await? {
             (asked.engine_version, asked.minor_version) = (None, Some(version));
         }
         let settings = &stored.record.settings;
@@ -70,7 +78,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
                 stored.id
             )));
         }
-        let txn = master.add_to(refer(context, groups, &stored, &asked).await?);
+        let txn = master.add_to(refer(context, groups, &shown, &asked).await?);
         let mut cluster = stored.record.clone();
         let (settings, pending) = (&mut cluster.settings, &mut cluster.pending);
         AURORA_CLUSTERS.modify(&context.request, settings, pending)?;
@@ -134,7 +142,8 @@ async fn refer(
 fn plan(asked: &Asked, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
     let settings = &mut record.settings;
     if let Some(version) = &asked.engine_version {
-        settings.version_asked = version_asked(&settings.engine_version, Some(version));
+        settings.version_asked = version_asked(&settings.engine_version, Some(version))
+            .or_else(|| asked.stands_in.then(|| version.clone()));
     }
     if let Some(name) = &asked.parameter_group {
         settings.parameter_group = name.to_ascii_lowercase();
@@ -143,7 +152,9 @@ fn plan(asked: &Asked, verifier: Option<PasswordVerifier>, record: &mut Cluster)
     let pending = &mut record.pending;
     pending.apply_now |= asked.apply_now;
     if verifier.is_some() {
+        // A password never waits.
         pending.master_verifier = verifier;
+        record.status = ClusterStatus::ResettingMasterCredentials;
     }
     if asked.new_id.is_some() {
         pending.new_id.clone_from(&asked.new_id);

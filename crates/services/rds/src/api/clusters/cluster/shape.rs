@@ -35,6 +35,7 @@ pub(super) fn db_cluster_among(
     all: &[Stored<Cluster>],
     followers: &[Stored<Follower>],
 ) -> Element {
+    let cluster = &cluster.as_restored();
     let element = Element::new("DBCluster")
         .field("DBClusterIdentifier", id)
         .field("DbClusterResourceId", &cluster.resource_id)

@@ -6,7 +6,7 @@ use crate::api::clusters::restore::replicas_of;
 use crate::api::clusters::{capacity, parameter_group};
 use crate::api::engines::Engines;
 use crate::api::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::api::instance::upgrade::{check_host, target};
+use crate::api::instance::upgrade::{check_host, keeps_stand_in, target};
 use crate::api::{Context, RdsError, Result};
 use crate::catalogue::{family_of, is_of_other_format};
 use crate::clusters::model::{Cluster, ClusterUpgrade};
@@ -74,8 +74,25 @@ pub(super) async fn asked(
     let upgrade = ClusterUpgrade {
         major: MajorUpgrade::new(target.version, target.told, group.name),
         member_group: own,
+        is_of_restore: false,
     };
     Ok(Some((upgrade, txn)))
+}
+
+/// Whether a request only changes the version that a stand-in reports.
+pub(super) async fn is_relabelled(context: &Context<'_>, cluster: &Cluster) -> Result<bool> {
+    let (params, settings) = (&context.params, &cluster.settings);
+    let Some(asked) = params.text("EngineVersion") else {
+        return Ok(false);
+    };
+    let from = (settings.engine_version.as_str(), settings.version_told());
+    keeps_stand_in(
+        &Engines::read(context).await?,
+        &settings.engine,
+        from,
+        asked,
+        params.flag("AllowMajorVersionUpgrade")?,
+    )
 }
 
 /// A group of one's own does not fit the later version, so another one has to be named.

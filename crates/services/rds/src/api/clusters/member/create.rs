@@ -48,7 +48,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
             "CreateDBInstance can't be used to create a DB instance in a Multi-AZ DB cluster. Use CreateDBCluster instead.",
         );
     }
-    let first = cluster::find(context, cluster_name).await?;
+    let mut first = cluster::find(context, cluster_name).await?;
+    first.record = first.record.as_restored();
     let member = intent(context, &first).await?;
     retry(|| async {
         let fleet = Fleet::read(context).await?;

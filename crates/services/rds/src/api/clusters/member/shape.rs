@@ -4,8 +4,7 @@ use quorate_control::Stored;
 use quorate_wire::xml::Element;
 
 use crate::api::Context;
-use crate::api::instance::Fleet;
-use crate::api::instance::shape;
+use crate::api::instance::{Fleet, shape};
 use crate::clusters::model::{Cluster, ClusterMember};
 use crate::model::{Instance, PendingChanges, Recorded, Settings, Topology};
 
@@ -20,7 +19,7 @@ pub(super) fn db_instance(
     id: &str,
     member: &ClusterMember,
 ) -> Element {
-    let instance = as_instance(&cluster.record, member);
+    let instance = as_instance(&cluster.record.as_restored(), member);
     let element = shape::db_instance(context, fleet, id, &instance);
     with_membership(element, &cluster.id, member.promotion_tier)
 }

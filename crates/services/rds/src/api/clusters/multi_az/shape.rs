@@ -120,6 +120,7 @@ fn pending_values(instance: &Instance) -> Option<Element> {
             .field_if("BackupRetentionPeriod", pending.backup_retention_days)
             .field_if("AllocatedStorage", pending.allocated_storage_gib)
             .field_if("Iops", pending.iops)
+            .field_if("StorageType", pending.storage_type.as_ref())
             .field_if(
                 "IAMDatabaseAuthenticationEnabled",
                 pending.iam_authentication,

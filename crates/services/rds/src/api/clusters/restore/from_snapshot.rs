@@ -4,10 +4,10 @@ use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
 use crate::api::clusters::cluster::create::insert;
-use crate::api::clusters::restore::settings;
+use crate::api::clusters::restore::{from_instance, settings};
 use crate::api::clusters::snapshot;
 use crate::api::{Context, RdsError, Reply};
-use crate::clusters::model::{ClusterRestore, RestoreSource};
+use crate::clusters::model::{Cluster, ClusterRestore, RestoreSource};
 
 /// `RestoreDBClusterFromSnapshot`. Master user and password are those of the snapshot.
 pub(crate) async fn restore_from_snapshot(context: &Context<'_>) -> Reply {
@@ -16,9 +16,17 @@ pub(crate) async fn restore_from_snapshot(context: &Context<'_>) -> Reply {
     params.required("Engine")?;
     let id = settings::new_id(context).await?;
     let tags = context.tags()?;
+    if name.starts_with(&context.arn("snapshot", "")) {
+        return from_instance::restore(context, &id, tags, name).await;
+    }
     let stored = snapshot::find(context, name).await?;
     snapshot::require_available(&stored)?;
-    let settings = settings::settings(context, &stored.record.settings).await?;
+    let (settings, upgrades) = settings::upgraded_settings(
+        context,
+        &stored.record.settings,
+        params.text("EngineVersion"),
+    )
+    .await?;
     let image = stored.record.image.clone();
     let missing =
         || RdsError::InvalidClusterSnapshotState(format!("The data of {} is missing.", stored.id));
@@ -34,7 +42,10 @@ pub(crate) async fn restore_from_snapshot(context: &Context<'_>) -> Reply {
         asked_at: UnixMillis::now(),
         attempt: None,
     };
-    let cluster = settings::filled(context, settings, tags, restore)?;
+    let cluster = Cluster {
+        upgrades,
+        ..settings::filled(context, settings, tags, restore)?
+    };
     let held = || async {
         let now = snapshot::find(context, name).await?;
         if now.record.resource_id != stored.record.resource_id {

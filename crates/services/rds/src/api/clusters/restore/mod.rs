@@ -1,5 +1,6 @@
 //! Clusters that begin with a snapshot, or with what another cluster has.
 
+mod from_instance;
 mod from_snapshot;
 mod point_in_time;
 mod replica;

@@ -194,7 +194,10 @@ async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {
 
 pub(super) fn require_readable(stored: &Stored<Cluster>) -> Result<()> {
     let cluster = &stored.record;
-    if cluster.desired == Desired::Deleted || cluster.restore.is_some() {
+    if cluster.desired == Desired::Deleted
+        || cluster.restore.is_some()
+        || cluster.instance_snapshot.is_some()
+    {
         return Err(not_readable(stored));
     }
     Ok(())

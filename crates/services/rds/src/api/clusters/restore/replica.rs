@@ -1,5 +1,7 @@
 //! Replica clusters: `CreateDBCluster` with a source makes one, `PromoteReadReplicaDBCluster` has it stand alone.
 
+use std::collections::BTreeMap;
+
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
 
@@ -9,14 +11,15 @@ use crate::api::clusters::cluster::{change, find};
 use crate::api::clusters::restore::point_in_time::{
     cloned, not_readable, of_volume, require_readable,
 };
-use crate::api::clusters::restore::settings;
+use crate::api::clusters::restore::{from_instance, settings};
 use crate::api::far::{self, Far};
 use crate::api::{Context, RdsError, Reply, Result, refused};
+use crate::catalogue::PasswordVerifier;
 use crate::clusters::model::{
     Cluster, ClusterFollowing, ClusterRestore, ClusterStatus, ReplicationSource, RestoreSource,
     Volume,
 };
-use crate::model::{Contact, Follower, Tag};
+use crate::model::{Contact, Follower, Instance, Tag};
 use crate::regions::Wanted;
 
 /// The members that a replica inherits from its source.
@@ -33,6 +36,9 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
     params.required("Engine")?;
     let id = settings::new_id(context).await?;
     let tags = context.tags()?;
+    if source.starts_with(&context.arn("db", "")) {
+        return from_instance::create_replica(context, &id, tags, source).await;
+    }
     if let Some(far) = Far::of(context, "cluster:", source) {
         return create_from_afar(context, &id, tags, source, far).await;
     }
@@ -131,19 +137,28 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
         context.list::<ClusterFollowing>().await?,
     );
     let far = far.into_iter().map(|stored| stored.record.source);
-    let clusters: Vec<Cluster> = here
+    let clusters = here
         .into_iter()
         .map(|stored| stored.record)
         .chain(far)
-        .collect();
+        .map(|it| (it.resource_id, it.settings.master_verifier));
+    let instances = context
+        .list::<Instance>()
+        .await?
+        .into_iter()
+        .map(|it| (it.record.resource_id, it.record.settings.master_verifier));
+    let passwords: BTreeMap<_, _> = clusters.chain(instances).collect();
     change(context, |stored| {
         require_available(stored)?;
-        promoted(stored, &clusters)
+        promoted(stored, &passwords)
     })
     .await
 }
 
-fn promoted(stored: &Stored<Cluster>, all: &[Cluster]) -> Result<Cluster> {
+fn promoted(
+    stored: &Stored<Cluster>,
+    passwords: &BTreeMap<String, PasswordVerifier>,
+) -> Result<Cluster> {
     let mut cluster = stored.record.clone();
     let Some(replicates) = &mut cluster.replicates else {
         return Err(RdsError::InvalidClusterState(format!(
@@ -151,12 +166,9 @@ fn promoted(stored: &Stored<Cluster>, all: &[Cluster]) -> Result<Cluster> {
             stored.id
         )));
     };
-    if let Some(source) = all
-        .iter()
-        .find(|source| source.resource_id == replicates.resource_id)
-    {
+    if let Some(password) = passwords.get(&replicates.resource_id) {
         // It may have been changed since the replica was made.
-        cluster.settings.master_verifier = source.settings.master_verifier.clone();
+        cluster.settings.master_verifier = password.clone();
     }
     if cluster.writer.is_some() {
         replicates.promoted = true;

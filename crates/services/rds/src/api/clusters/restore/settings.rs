@@ -2,10 +2,13 @@
 
 use crate::api::clusters::cluster::create::{check_free, complete, intent};
 use crate::api::members::AURORA_CLUSTERS;
+use crate::api::migration::later_version;
 use crate::api::{Context, Result, identifier, invalid, refused};
-use crate::catalogue::{matches_version, version_asked};
-use crate::clusters::model::{Cluster, ClusterRestore, ClusterSettings};
-use crate::model::Tag;
+use crate::catalogue::{is_minor_upgrade, matches_version, version_asked};
+use crate::clusters::model::{
+    Cluster, ClusterRestore, ClusterSettings, ClusterUpgrade, ClusterUpgrades,
+};
+use crate::model::{MajorUpgrade, Tag};
 
 /// The identifier of the cluster that is to be made.
 pub(super) async fn new_id(context: &Context<'_>) -> Result<String> {
@@ -40,6 +43,40 @@ pub(super) async fn settings(
     settings.storage_encrypted |= params.text("KmsKeyId").is_some();
     complete(context, &mut settings).await?;
     Ok(settings)
+}
+
+/// As [`settings`], where `asked` may be a later version. A major one needs the upgrade that comes with them.
+pub(super) async fn upgraded_settings(
+    context: &Context<'_>,
+    source: &ClusterSettings,
+    asked: Option<&str>,
+) -> Result<(ClusterSettings, ClusterUpgrades)> {
+    let from = (source.engine_version.as_str(), source.version_told());
+    let mut upgrades = ClusterUpgrades::default();
+    let Some(later) = later_version(context, &source.engine, from, asked).await? else {
+        return Ok((settings(context, source).await?, upgrades));
+    };
+    let later = ClusterSettings {
+        engine_version: later.version,
+        version_asked: later.told,
+        ..source.clone()
+    };
+    let mut settings = settings(context, &later).await?;
+    if !is_minor_upgrade(from.0, &later.engine_version) {
+        settings.engine_version.clone_from(&source.engine_version);
+        settings.version_asked.clone_from(&source.version_asked);
+        let major = MajorUpgrade::new(
+            later.engine_version,
+            later.version_asked,
+            settings.parameter_group.clone(),
+        );
+        upgrades.present = Some(ClusterUpgrade {
+            major,
+            member_group: None,
+            is_of_restore: true,
+        });
+    }
+    Ok((settings, upgrades))
 }
 
 /// A restored cluster has engine and version of its source.

@@ -7,7 +7,7 @@ use crate::api::clusters::cluster;
 use crate::api::clusters::cluster::lifecycle::require_available;
 use crate::api::clusters::snapshot::read::free_id;
 use crate::api::clusters::snapshot::shape;
-use crate::api::{Context, Reply, Result};
+use crate::api::{Context, RdsError, Reply, Result};
 use crate::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus};
 use crate::clusters::records;
 use crate::events::snapshot_event;
@@ -45,6 +45,12 @@ pub(crate) async fn intent(
 ) -> Result<(String, ClusterSnapshot, Txn)> {
     context.require_key(&stored.record.settings.recorded)?;
     let cluster = &stored.record;
+    if cluster.instance_snapshot.is_some() {
+        return Err(RdsError::InvalidClusterState(format!(
+            "DbCluster {} gets its data with its first DB instance: create one first.",
+            stored.id
+        )));
+    }
     let id = free_id(context, parameter, name).await?;
     // Tags of the request stand alone.
     let own_tags = if cluster.settings.copy_tags_to_snapshot && tags.is_empty() {

@@ -32,21 +32,19 @@ async fn settings_of_a_cluster_change_at_once() {
 }
 
 #[tokio::test]
-async fn a_password_waits_for_the_window_unless_it_is_to_be_applied_at_once() {
+async fn a_password_waits_for_no_window() {
     let world = World::new().await;
     world.cluster_with("one", &["a"]).await;
     let call = format!("{MODIFY}&MasterUserPassword=another99");
     let answer = world.ok(&call).await;
-    assert_eq!(answer.text("DBCluster/Status"), Some("available"));
     let shown = answer.text("PendingModifiedValues/MasterUserPassword");
     assert_eq!(shown, Some("****"));
-    let answer = world.ok(&format!("{call}&ApplyImmediately=true")).await;
     assert_eq!(
         answer.text("DBCluster/Status"),
         Some("resetting-master-credentials")
     );
     let pending = world.cluster("one").await.record.pending;
-    assert!(pending.apply_now && pending.master_verifier.is_some());
+    assert!(!pending.apply_now && pending.master_verifier.is_some());
 }
 
 #[tokio::test]

@@ -9,8 +9,7 @@ use crate::clusters::model::{
     Cluster, ClusterBackup, ClusterSnapshot, ClusterStatus, LogChain, LogRun, RestoreSource,
     SnapshotImage,
 };
-use crate::model::SnapshotStatus;
-use crate::model::{Desired, Tag};
+use crate::model::{Desired, SnapshotStatus, Tag};
 
 const TAKE: &str = "Action=CreateDBClusterSnapshot&DBClusterIdentifier=one\
      &DBClusterSnapshotIdentifier=";
@@ -239,7 +238,7 @@ async fn restores_that_break_a_rule_are_refused_with_awss_code() {
         ),
         ("snap&DBClusterIdentifier=1x", "InvalidParameterValue"),
         (
-            "snap&DBClusterIdentifier=two&EngineVersion=16",
+            "snap&DBClusterIdentifier=two&EngineVersion=14",
             "InvalidParameterCombination",
         ),
         (

@@ -1,0 +1,75 @@
+//! The lag of a cluster's readers, for an engine that tells clients about all of them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use quorate_rds::clusters::model::AuroraMemberReport;
+
+use crate::agent::host::AuroraHost;
+use crate::agent::look::Look;
+
+const ASK_EVERY: Duration = Duration::from_secs(1);
+/// The driver waits this long, and a failover with it.
+const ANSWER_WAIT: Duration = Duration::from_millis(100);
+/// One late answer does not take a reader out of a proxy's pool.
+const KEPT_FOR: Duration = Duration::from_secs(12);
+
+/// The last known lags in milliseconds, by DB instance identifier.
+#[derive(Default)]
+pub(super) struct Lags(BTreeMap<String, (u64, Instant)>);
+
+impl Lags {
+    /// Asks the nodes of those readers whose figure is not fresh.
+    pub(super) async fn refresh(&mut self, host: &AuroraHost, look: &Look) {
+        self.0.retain(|_, (_, at)| at.elapsed() < KEPT_FOR);
+        let mut asking = JoinSet::new();
+        for (name, member) in look.cluster().readers() {
+            let is_due = look.cluster().runs(member)
+                && self
+                    .0
+                    .get(name)
+                    .is_none_or(|(_, at)| at.elapsed() >= ASK_EVERY);
+            if let Some(node) = member.node.clone().filter(|_| is_due) {
+                let (host, name, key) = (
+                    host.base.clone(),
+                    name.clone(),
+                    AuroraMemberReport::key(&member.resource_id),
+                );
+                asking.spawn(async move {
+                    (
+                        name,
+                        host.report_of::<AuroraMemberReport>(&node, &key, ANSWER_WAIT)
+                            .await,
+                    )
+                });
+            }
+        }
+        for (name, report) in asking.join_all().await {
+            match report {
+                Ok(report) => self
+                    .0
+                    .extend(report.lag_ms.map(|ms| (name, (ms, Instant::now())))),
+                Err(error) => tracing::debug!(reader = name, %error, "a reader's lag is not known"),
+            }
+        }
+    }
+
+    /// Adds them to [`Look::members_told`]. ProxySQL takes only members with a lag above 0 for readers.
+    pub(super) fn added_to(&self, members: &str) -> String {
+        let with_lag = |member: &str| match member
+            .split_once(' ')
+            .and_then(|(name, _)| self.0.get(name))
+        {
+            Some((ms, _)) => format!("{member} {}", ms.max(&1)),
+            None => member.to_owned(),
+        };
+        members
+            .split(',')
+            .map(with_lag)
+            .collect::<Vec<_>>()
+            .join(",")
+    }
+}

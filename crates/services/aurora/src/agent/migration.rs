@@ -1,0 +1,67 @@
+//! The first writer of a cluster puts the files of a DB instance's snapshot into the volume.
+
+use std::path::Path;
+use std::{fs, io};
+
+use quorate_control::Progress;
+use quorate_engines::EngineError;
+use quorate_rds::agent::StepError;
+use quorate_rds::clusters::model::AuroraEngineState;
+use quorate_rds::model::{Restore, Snapshot, SnapshotStatus};
+
+use crate::agent::look::Look;
+use crate::agent::member::Member;
+
+impl Member {
+    /// Waits while the snapshot is still being taken. An attempt that is cut short begins again.
+    pub(super) async fn import_snapshot(
+        &mut self,
+        look: &Look,
+        id: &str,
+    ) -> Result<Progress, StepError> {
+        self.tell_state(
+            look,
+            AuroraEngineState::Starting,
+            Some(String::from("copying the data of a DB instance")),
+        );
+        let base = &self.host.base;
+        let object = match base
+            .catalog
+            .read::<Snapshot>(id)
+            .await?
+            .map(|it| (it.record.status, it.record.object))
+        {
+            Some((SnapshotStatus::Available, Some(object))) => object,
+            Some((SnapshotStatus::Creating, _)) => return Ok(Progress::Waiting),
+            _ => {
+                return Err(StepError::Configuration(format!(
+                    "snapshot {id} of its source is not available: create the cluster again"
+                )));
+            }
+        };
+        empty(&self.paths.data()).map_err(EngineError::io("empty the volume"))?;
+        let restore = Restore {
+            snapshot: id.to_owned(),
+            object,
+            log: None,
+        };
+        base.fetch_snapshot(
+            &restore,
+            &self.paths,
+            look.engine().prepare_snapshot(self, look),
+        )
+        .await?;
+        Ok(Progress::Done)
+    }
+}
+
+fn empty(volume: &Path) -> io::Result<()> {
+    fs::read_dir(volume)?.try_for_each(|entry| {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())
+        } else {
+            fs::remove_file(entry.path())
+        }
+    })
+}

@@ -1,0 +1,39 @@
+//! What restores into a later version, or into Aurora, have in common.
+
+use crate::api::engines::Engines;
+use crate::api::error::refused;
+use crate::api::instance::upgrade::{Target, target};
+use crate::api::{Context, Result};
+use crate::catalogue::matches_version;
+use crate::model::Host;
+
+/// A node that would drop the fields of such a restore from its records.
+pub(crate) async fn earlier_node(context: &Context<'_>) -> Result<Option<String>> {
+    let mut hosts = context.list::<Host>().await?.into_iter();
+    Ok(hosts
+        .find(|host| !host.record.knows_migrations)
+        .map(|host| host.id))
+}
+
+pub(crate) async fn require_current_nodes(context: &Context<'_>) -> Result<()> {
+    earlier_node(context).await?.map_or(Ok(()), |node| refused(format!("Node {node} runs a release that restores only into the same engine and version. Upgrade it first.")))
+}
+
+/// The later version that is asked of data of the `current` one; none if that is what is asked for.
+pub(crate) async fn later_version(
+    context: &Context<'_>,
+    engine: &str,
+    (current, told): (&str, &str),
+    asked: Option<&str>,
+) -> Result<Option<Target>> {
+    let Some(asked) = asked.filter(|asked| !matches_version(current, asked) && *asked != told)
+    else {
+        return Ok(None);
+    };
+    let engines = Engines::read(context).await?;
+    let later = target(&engines, engine, (current, told), asked, true)?;
+    // The earlier version has to open the data first.
+    engines.check_capacity(context, current, None, false)?;
+    require_current_nodes(context).await?;
+    Ok(Some(later))
+}

@@ -1,0 +1,43 @@
+//! `ModifyDBSnapshot`. What is in the archive never changes, so each restore upgrades the data.
+
+use quorate_control::{Txn, retry};
+
+use crate::api::migration::later_version;
+use crate::api::snapshot::{read, shape};
+use crate::api::{Context, RdsError, Reply};
+use crate::catalogue::is_minor_upgrade;
+
+/// `ModifyDBSnapshot`.
+pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+    let name = context.params.required("DBSnapshotIdentifier")?;
+    let asked = context.params.text("EngineVersion");
+    retry(|| async {
+        let stored = read::find(context, name).await?;
+        read::require_available(&stored)?;
+        if stored.record.automated {
+            return Err(RdsError::InvalidSnapshotState(String::from(
+                "Only manual snapshots may be modified.",
+            )));
+        }
+        let mut snapshot = stored.record.clone();
+        let settings = &mut snapshot.settings;
+        let from = (settings.engine_version.as_str(), settings.version_told());
+        match later_version(context, &settings.engine, from, asked).await? {
+            Some(later) if is_minor_upgrade(from.0, &later.version) => {
+                (
+                    settings.engine_version,
+                    settings.version_asked,
+                    snapshot.upgraded_to,
+                ) = (later.version, later.told, None);
+            }
+            Some(later) => snapshot.upgraded_to = Some(later.told.unwrap_or(later.version)),
+            None if asked.is_some() => snapshot.upgraded_to = None,
+            None => {}
+        }
+        context
+            .commit(Txn::new().replace(&stored, &snapshot))
+            .await?;
+        Ok(vec![shape::snapshot(context, &stored.id, &snapshot)])
+    })
+    .await
+}
