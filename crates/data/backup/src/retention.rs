@@ -225,13 +225,15 @@ pub fn decide_expiry<P: Copy + Default + Ord>(
         }
     }
     for chain in chains {
-        let of_chain = of_chain(chain, bases).filter(|base| kept.contains(base.id.as_str()));
-        let lowest = of_chain.map(|base| base.place).min();
+        let own_bases = || of_chain(chain, bases).filter(|base| kept.contains(base.id.as_str()));
+        let lowest = own_bases().map(|base| base.place).min();
+        // Without writes since its base, no run is needed. But only the chain says up to when that base can be restored.
+        let is_restorable = own_bases().any(|base| base.at <= chain.until);
         let is_open = chain.ended.is_none();
         let last = chain.runs.len().saturating_sub(1);
         let (stays, goes): (Vec<_>, Vec<_>) =
             chain.runs.iter().enumerate().partition(|(index, run)| {
-                let is_last = is_open && *index == last;
+                let is_last = (is_open || is_restorable) && *index == last;
                 is_last || lowest.map_or(is_open, |lowest| run.end > lowest)
             });
         expired

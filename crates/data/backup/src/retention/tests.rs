@@ -192,3 +192,11 @@ fn the_only_base_stays_though_no_log_follows_it() {
     let start = retention_start(&chains, &bases, NOW);
     assert_eq!(decide_expiry(&chains, &bases, 1, start), None);
 }
+
+#[test]
+fn an_ended_chain_without_writes_since_its_base_stays_for_the_retention_period() {
+    let chains = [chain(40, 30, &[run("a", 0, 100)], true)];
+    let bases = [base("idle", 100, 39)];
+    assert_eq!(decide_expiry(&chains, &bases, 2, NOW), None);
+    assert_eq!(decide_expiry(&chains, &bases, 1, NOW).unwrap().chains, []);
+}
