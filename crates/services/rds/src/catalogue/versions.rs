@@ -74,7 +74,7 @@ pub fn is_of_other_format(engine: &str, one: &str, other: &str) -> bool {
     if engine != ApiEngine::AuroraMysql.name() {
         return major_of(one) != major_of(other);
     }
-    if series(Program::Mysql, one) != series(Program::Mysql, other) {
+    if one.split('.').take(2).ne(other.split('.').take(2)) {
         return true;
     }
     let [one, other] = [one, other].map(|version| (Program::of_version(version), version));
