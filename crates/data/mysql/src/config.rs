@@ -104,7 +104,7 @@ pub struct MysqlConfig {
 pub struct AuroraFacts {
     /// The DB instance identifier.
     pub instance: String,
-    /// What `aurora_version()` returns.
+    /// The result of `aurora_version()`.
     pub version: String,
     /// The members that run, as `NAME SESSION LAG_MS,…`, the writer first. An unknown lag is left out.
     pub members: String,

@@ -1,4 +1,4 @@
-//! What restores into a later version, or into Aurora, have in common.
+//! Shared steps of restores into a later version, or into Aurora.
 
 use crate::api::engines::Engines;
 use crate::api::error::refused;
