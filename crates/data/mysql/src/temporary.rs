@@ -7,6 +7,7 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
 use quorate_engines::measure::{BLOCK_BYTES, bytes_below};
@@ -18,6 +19,9 @@ use crate::{ADMIN_USER, REPLICATION_USER};
 
 /// The file that `innodb_temp_data_file_path` names.
 const SHARED: &str = "ibtmp1";
+/// A rollback can take much longer, and other sessions' files must be watched meanwhile.
+const END_WAIT: Duration = Duration::from_secs(1);
+const END_POLL: Duration = Duration::from_millis(10);
 
 pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, EngineError> {
     let process = server.process();
@@ -89,17 +93,29 @@ pub(crate) async fn end_working_sessions(server: &RunningMysql) -> Result<usize,
             AND LOWER(COALESCE(state, '')) NOT REGEXP '^(waiting|user |commit|writing to net|sending to client)'
           ORDER BY command = 'Killed' DESC, time DESC, LOWER(state) REGEXP 'sort|tmp|executing|sending' DESC"
     );
-    let mut ended = 0;
+    let mut ended = Vec::new();
     for (rank, row) in server.ask(DOING, &working).await?.into_iter().enumerate() {
         let (id, is_long, is_ending): (u64, bool, bool) = mysql_async::from_row(row);
         if is_ending || (rank > 0 && !is_long) {
             continue;
         }
         match server.run(DOING, &format!("KILL {id}")).await {
-            Ok(()) => ended += 1,
+            Ok(()) => ended.push(id.to_string()),
             Err(error) if error.mysql_code() == Some(NO_SUCH_THREAD) => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(ended)
+    // A killed statement finishes the extension of a file that it has begun. That growth must not be blamed on the next statement.
+    let ending = format!(
+        "SELECT id FROM information_schema.processlist WHERE id IN ({})",
+        ended.join(", ")
+    );
+    let killed_at = Instant::now();
+    while !ended.is_empty()
+        && killed_at.elapsed() < END_WAIT
+        && !server.ask(DOING, &ending).await?.is_empty()
+    {
+        tokio::time::sleep(END_POLL).await;
+    }
+    Ok(ended.len())
 }

@@ -147,6 +147,8 @@ impl Watch {
             );
             self.tell(message, EventCategory::LowStorage);
         }
+        // The ended sessions' last growth counts against nobody else.
+        self.before = Some(self.server.temporary_files().await?);
         Ok(REST_MIN)
     }
 
