@@ -34,6 +34,10 @@ fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
         &reports.collect(),
         cache.settings.durable().is_some(),
     )?;
+    // A durable shard names only a replica that has every acknowledged write.
+    if cache.settings.durable().is_none() && world.awaits_reports(cache, number) {
+        return None;
+    }
     let mut record = cache.clone();
     record.topology.shards.get_mut(&number)?.takeover = named;
     let what = match named {

@@ -17,6 +17,9 @@ pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<P
     let seen = world.watched(&stored.id);
     let mut shards = cache.topology.shards.iter();
     let (number, old, new) = shards.find_map(|(number, shard)| {
+        if world.awaits_reports(cache, *number) {
+            return None;
+        }
         let reports = world.reports(cache, *number);
         let node = shard.primary_member()?.node.as_ref();
         let away_ms = node.map_or(0, |node| world.roster.away_ms(node));

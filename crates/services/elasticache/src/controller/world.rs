@@ -83,6 +83,27 @@ impl World {
         reports
     }
 
+    /// Whether a new leader of the catalog must hear of more nodes before it replaces a shard's primary.
+    ///
+    /// A host that was cut off can cause an election as it returns, and be the first to report: its stale replica has "lost" a
+    /// primary that is well. Another replica's report shows that, or else only the primary's.
+    pub(crate) fn awaits_reports(&self, cache: &Cache, number: ShardNumber) -> bool {
+        let Some(shard) = cache.topology.shards.get(&number) else {
+            return false;
+        };
+        let is_awaited =
+            |member: &Member| member.node.iter().any(|node| self.roster.is_awaited(node));
+        let reports = self.reports(cache, number);
+        let is_confirmed = reports.values().any(|report| report.primary_dead)
+            || reports
+                .values()
+                .filter(|report| report.primary_lost)
+                .count()
+                > 1;
+        shard.replicas().any(|(_, replica)| is_awaited(replica))
+            || (shard.primary_member().is_some_and(is_awaited) && !is_confirmed)
+    }
+
     /// Whether an engine of a cluster knows slots that nobody serves.
     pub(crate) fn has_uncovered_slots(&self, cache: &Cache) -> bool {
         let shards = cache.topology.shards.keys();

@@ -26,6 +26,8 @@ struct Region {
     lacking: Vec<(u16, u16)>,
     /// For how long they have.
     lost_ms: u64,
+    /// Members whose nodes a new leader of the catalog has not heard yet.
+    unheard: Vec<u16>,
 }
 
 fn range(first: u16, last: u16) -> Vec<SlotRange> {
@@ -54,6 +56,7 @@ impl Region {
             losing: Vec::new(),
             lacking: Vec::new(),
             lost_ms: 0,
+            unheard: Vec::new(),
         }
     }
 
@@ -109,6 +112,10 @@ impl Region {
                     silent_ms: Some(0),
                     observed: BTreeMap::new(),
                 });
+                if self.unheard.contains(&member.0) {
+                    session.silent_ms = None;
+                    continue;
+                }
                 let key = MemberReport::key(&self.cache.resource_id, *number, *member);
                 let report = self.report((number.0, member.0), record);
                 let bytes = serde_json::to_vec(&report).unwrap();
@@ -146,6 +153,24 @@ async fn most_primaries_vote_and_the_controller_names_nobody() {
     assert_eq!(region.step().await, None);
     lose(&mut region, 2);
     assert!(region.step().await.is_some(), "one of three cannot vote");
+}
+
+#[tokio::test]
+async fn a_new_leader_does_not_name_the_first_replica_that_it_hears() {
+    let mut region = Region::new(3);
+    region.losing.push((1, 2));
+    region.lost_ms = VOTE_WAIT_MS;
+    for unheard in [vec![1, 3], vec![1], vec![]] {
+        region.unheard = unheard;
+        assert_eq!(region.step().await, None, "the primary is well");
+    }
+    lose(&mut region, 1);
+    region.offsets.insert((1, 3), 9);
+    region.unheard = vec![3];
+    assert_eq!(region.step().await, None, "the other replica may have more");
+    region.unheard = vec![1];
+    assert!(region.step().await.is_some(), "both replicas have lost it");
+    assert_eq!(region.shard(1).takeover, Some(MemberNumber(3)));
 }
 
 #[tokio::test]
