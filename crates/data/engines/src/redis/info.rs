@@ -60,6 +60,8 @@ pub struct ReplicaInfo {
     pub linked: bool,
     /// Whether a full copy is being received.
     pub copying: bool,
+    /// Whole seconds since the primary last sent something; none without a link.
+    pub silent_s: Option<u64>,
 }
 
 impl ServerInfo {
@@ -86,6 +88,9 @@ impl ServerInfo {
             primary: primary(),
             linked: is("master_link_status", "up"),
             copying: is("master_sync_in_progress", "1"),
+            silent_s: fields
+                .get("master_last_io_seconds_ago")
+                .and_then(|seconds| seconds.parse().ok()),
         });
         let offset = match replica {
             Some(_) => number("slave_repl_offset"),
@@ -122,10 +127,11 @@ mod tests {
     fn a_replica_and_a_primary_are_told_apart() {
         let text = "# Replication\r\nrole:slave\r\nmaster_host:127.0.1.1\r\nmaster_port:20001\r\n\
             master_link_status:up\r\nmaster_sync_in_progress:0\r\nslave_repl_offset:140\r\n\
-            master_repl_offset:140\r\n# Memory\r\nused_memory:1024\r\nloading:0\r\n";
+            master_last_io_seconds_ago:3\r\nmaster_repl_offset:140\r\n# Memory\r\nused_memory:1024\r\nloading:0\r\n";
         let info = ServerInfo::parse(text);
         let replica = info.replica.unwrap();
         assert_eq!(replica.primary, Some("127.0.1.1:20001".parse().unwrap()));
+        assert_eq!(replica.silent_s, Some(3));
         assert!(replica.linked && !replica.copying && !info.loading);
         assert_eq!((info.offset, info.memory_bytes), (140, 1024));
         let info =

@@ -15,6 +15,8 @@ use crate::model::{Cache, Shard};
 const FENCED_FOR: Duration = Duration::from_secs(4);
 /// A busy replica must not hold up the failover.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
+/// Sentinels rank replicas by their last INFO, which they request every second.
+const RANKED_WITHIN: Duration = Duration::from_millis(1_200);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
 impl AgentHost {
@@ -32,7 +34,15 @@ impl AgentHost {
     }
 
     /// Fences this zone's replicas of a silent primary, or renews their fence.
-    pub(super) async fn fence_replicas(&self, cache: &Cache, shard: &Shard, primary: SocketAddr) {
+    ///
+    /// Returns the time until all Sentinels know their final offsets. Over a flapping link, one may have confirmed a write a moment ago,
+    /// which a replica that was fenced earlier lacks.
+    pub(super) async fn fence_replicas(
+        &self,
+        cache: &Cache,
+        shard: &Shard,
+        primary: SocketAddr,
+    ) -> Duration {
         let zone = self.config.node.zone();
         let addresses: Vec<_> = shard
             .members
@@ -40,13 +50,18 @@ impl AgentHost {
             .filter(|member| member.node.as_ref().is_some_and(|node| node.zone() == zone))
             .filter_map(|member| member.address.filter(|at| *at != primary))
             .collect();
+        let mut ranked_in = Duration::ZERO;
         for replica in addresses {
             let fenced =
                 tokio::time::timeout(ANSWER_WAIT, self.fence(cache, replica, primary)).await;
-            if !matches!(fenced, Ok(Ok(()))) {
-                tracing::warn!(%replica, ?fenced, "a replica of a silent primary was not fenced");
+            match fenced {
+                Ok(Ok(time)) => ranked_in = ranked_in.max(time),
+                _ => {
+                    tracing::warn!(%replica, ?fenced, "a replica of a silent primary was not fenced")
+                }
             }
         }
+        ranked_in
     }
 
     async fn fence(
@@ -54,14 +69,18 @@ impl AgentHost {
         cache: &Cache,
         replica: SocketAddr,
         primary: SocketAddr,
-    ) -> Result<(), StepError> {
+    ) -> Result<Duration, StepError> {
         let client = self.reach(cache, replica)?;
         let link = client.info().await?.replica;
         // One without a link is fenced too: it connects as soon as the primary resumes.
         if link.is_some_and(|link| link.primary == Some(primary)) {
             client.pause_writes(FENCED_FOR).await?;
             self.fenced_at.send_replace(Some(Instant::now()));
+            let silent_s = client.info().await?.replica.and_then(|link| link.silent_s);
+            if silent_s.is_some_and(|seconds| seconds <= RANKED_WITHIN.as_secs()) {
+                return Ok(RANKED_WITHIN);
+            }
         }
-        Ok(())
+        Ok(Duration::ZERO)
     }
 }

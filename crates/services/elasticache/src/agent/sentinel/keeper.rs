@@ -251,7 +251,10 @@ impl Keeper {
         if let Some(shard) = shard
             && patience_ms == DOWN_AFTER_MS
         {
-            self.host.fence_replicas(cache, shard, master.address).await;
+            let ranked_in = self.host.fence_replicas(cache, shard, master.address).await;
+            if master.down_after_ms != patience_ms {
+                tokio::time::sleep(ranked_in).await;
+            }
         }
         if master.down_after_ms != patience_ms {
             own.set_down_after(&master.name, patience_ms).await?;
