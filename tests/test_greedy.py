@@ -124,8 +124,11 @@ def test_a_temporary_table_counts_and_its_unshrunk_file_ends_nobody_else(region,
     add_wide_table(database)
     with pytest.raises(database.ERRORS):
         database.ask("create temporary table large select a.text from wide a, wide b")
+    # These run while the ended session's last growth shows.
+    with database.connect() as session:
+        for _ in range(20):
+            assert list(session.execute(MYSQL_SORT.format(5_000))) == []
     rds.wait_event("table", ENDED)
-    assert database.ask(MYSQL_SORT.format(5_000)) == []
 
 
 def test_an_open_transactions_binary_log_counts(region, rds):
