@@ -92,7 +92,10 @@ impl ServerInfo {
                 .get("master_last_io_seconds_ago")
                 .and_then(|seconds| seconds.parse().ok()),
         });
-        let offset = match replica {
+        // A fenced replica that loses its link forgets its primary, and shows offset 1. Its backlog still tells what it has applied.
+        let has_forgotten = is("slave_repl_offset", "1") && !is("cluster_enabled", "1");
+        let offset = match &replica {
+            Some(link) if has_forgotten && !link.copying => number("master_repl_offset").max(1),
             Some(_) => number("slave_repl_offset"),
             None => number("master_repl_offset"),
         };
@@ -122,6 +125,15 @@ impl ServerInfo {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fenced_replica_keeps_its_offset_when_its_link_closes() {
+        let text =
+            "role:slave\nmaster_link_status:down\nslave_repl_offset:1\nmaster_repl_offset:140\n";
+        assert_eq!(ServerInfo::parse(text).offset, 140);
+        let copying = format!("{text}master_sync_in_progress:1");
+        assert_eq!(ServerInfo::parse(&copying).offset, 1);
+    }
 
     #[test]
     fn a_replica_and_a_primary_are_told_apart() {
