@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pymysql
@@ -194,11 +195,20 @@ def test_a_standby_that_crashes_during_its_promotion_applies_what_it_has_acknowl
     faults.wait_in_sync(region, NAME, WITHIN_S)
 
 
+def fill_a_log_in_parallel(database):
+    """Leaves all workers of an applier at high offsets of an earlier file."""
+    database.ask("create table wide (id int primary key, filler longtext)")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda n: database.ask(f"insert into wide values ({n}, repeat('x', 100000))"), range(32)))
+    database.ask("flush binary logs")
+
+
 def test_foreign_keys_cascade_alike_in_every_copy(region, rds, engine, orders):
     read = "select id from line order by id"
     faults.wait_in_sync(region, NAME, WITHIN_S)
     wait_restorable(rds, NAME)
     before = rds.events(NAME)
+    fill_a_log_in_parallel(orders)
     orders.ask("create table basket (id int primary key, n int)")
     orders.ask("create table line (id int primary key, foreign key (id) references basket (id) on delete cascade)")
     orders.ask("insert into basket values (1, 0), (2, 0), (3, 0)")

@@ -63,15 +63,18 @@ pub(crate) fn mark_as_closed(head: &mut [u8]) {
 }
 
 /// The event with which a source begins its stream: it names the file that follows.
-pub(crate) fn start_of_stream() -> Vec<u8> {
+///
+/// Each file needs a higher number than the last. A parallel applier that restarts compares its workers' positions by name and
+/// offset, and fails with error 1201 if one of an earlier file seems to lie ahead.
+pub(crate) fn start_of_stream(file_number: usize) -> Vec<u8> {
     const ARTIFICIAL: u8 = 0x20;
-    const BODY: &[u8] = b"\x04\0\0\0\0\0\0\0binlog.000001";
-    const BYTES: usize = HEADER_BYTES + BODY.len() + 4;
+    let body = format!("\x04\0\0\0\0\0\0\0binlog.{file_number:06}");
+    let bytes = HEADER_BYTES + body.len() + 4;
     let mut event = vec![0; HEADER_BYTES];
     // Its kind, the id of any other server, and its length.
-    (event[4], event[5], event[9]) = (ROTATE, 1, BYTES.to_le_bytes()[0]);
+    (event[4], event[5], event[9]) = (ROTATE, 1, bytes.to_le_bytes()[0]);
     event[FLAGS_AT] = ARTIFICIAL;
-    event.extend(BODY);
+    event.extend(body.as_bytes());
     event.extend(crc32fast::hash(&event).to_le_bytes());
     event
 }

@@ -156,7 +156,7 @@ impl Relay {
                     } else if is_wanted {
                         if !has_any && begun.server != ONE_SEQUENCE {
                             // Without it MySQL 8.4 removes a last file that begins with a change outside InnoDB, as if torn.
-                            out.write_all(&start_of_stream())?;
+                            out.write_all(&start_of_stream(self.files.len() + 1))?;
                         }
                         self.count(&begun);
                         has_any = true;
