@@ -126,10 +126,10 @@ def reader_of(group):
     return group["NodeGroups"][0]["ReaderEndpoint"]
 
 
-def follow_slots(group, timeout_s=5):
+def follow_slots(group):
     """A client of a group with cluster mode, which finds the shard of each key."""
     endpoint = group["ConfigurationEndpoint"]
-    timeouts = {"socket_timeout": timeout_s, "socket_connect_timeout": timeout_s}
+    timeouts = {"socket_timeout": 5, "socket_connect_timeout": 5}
     return RedisCluster(endpoint["Address"], endpoint["Port"], decode_responses=True, **timeouts)
 
 
@@ -256,13 +256,12 @@ class CacheLedger:
 class ClusterLedger(CacheLedger):
     """The same over a group with cluster mode, by a client that follows its slots."""
 
-    def __init__(self, group, writers=3, timeout_s=5, retry_pause=CacheLedger.retry_pause, **more):
+    def __init__(self, group, writers=3, **more):
         super().__init__(group["ConfigurationEndpoint"], writers, **more)
         self.group = group
-        self.timeout_s, self.retry_pause = timeout_s, retry_pause
 
     def _connect(self):
-        return follow_slots(self.group, self.timeout_s)
+        return follow_slots(self.group)
 
     def _server_of(self, client, key):
         return client.get_redis_connection(client.get_node_from_key(key))

@@ -8,7 +8,8 @@ import botocore.exceptions
 
 from .aurora import Clusters
 from .aws import Rds
-from .caches import CacheLedger, Caches, ClusterLedger, memcached, primary_of
+from .caches import CacheLedger, Caches, memcached, primary_of
+from .cluster_probe import ClusterProbe
 from .database import Database
 from .fleet import longest_silence
 from .items import Writers, dynamodb, ids, make_table
@@ -20,9 +21,6 @@ from .restores import restore
 MADE_S = 240
 # Between two writes of a resource: two cores carry everything.
 PAUSE_S = 0.05
-# A cluster's client talks to the nodes, and leaves a silent one only by its timeout, which so counts into each outage.
-# A new client parses the whole command table: without the pause that would take a core.
-_CLUSTER_CLIENT = {"timeout_s": 1.5, "retry_pause": 0.3}
 _REPLICA_S = 180
 _WRITES_S = 60
 TABLE, GROUP, SLOTS, DURABLE, PAGES = "items", "carts", "slots", "orders", "pages"
@@ -84,8 +82,8 @@ class Load:
         self.running = {of: Ledger(found, table=name, **light) for of, found in self.databases.items()}
         self.running[TABLE] = Writers(self.region, TABLE, threads=1, pause=PAUSE_S)
         self.running[GROUP] = CacheLedger(primary_of(self.group), prefix=name, **light)
-        self.running[SLOTS] = ClusterLedger(self.slots, prefix=name, **light, **_CLUSTER_CLIENT)
-        self.running[DURABLE] = ClusterLedger(self.durable, prefix=name, wait=False, **light, **_CLUSTER_CLIENT)
+        self.running[SLOTS] = ClusterProbe(self.slots, prefix=name, **light)
+        self.running[DURABLE] = ClusterProbe(self.durable, prefix=name, wait=False, **light)
         with ThreadPoolExecutor(len(self.running)) as pool:
             list(pool.map(lambda ledger: ledger.__enter__(), self.running.values()))
 
