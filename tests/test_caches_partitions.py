@@ -1,13 +1,15 @@
-"""Caches with cluster mode on hosts whose links are cut."""
+"""Caches on hosts whose links are cut."""
 
+import signal
 from collections import Counter
 
 import pytest
 
-from harness.caches import Caches, ClusterLedger, members
-from harness.host_region import needs_hosts, three_hosts
+from harness import processes
+from harness.caches import CacheLedger, Caches, ClusterLedger, members, primary_of
+from harness.host_region import HOSTS, needs_hosts, three_hosts
 from harness.page import NODES
-from harness.poll import until
+from harness.poll import holds, until
 
 pytestmark = [
     needs_hosts,
@@ -60,4 +62,65 @@ def test_a_durable_primary_that_cannot_reach_the_catalogs_leader_is_replaced(cac
     with ClusterLedger(group, writers=1, wait=False, pause=0.05) as ledger:
         region.hosts.silence(host, region.leader())
         ledger.wait_for_more(within=20)
+    assert ledger.lost() == []
+
+
+def crash_cache_engines(region, host):
+    engines = [pid for pid in region.hosts.pids(host) if "redis-server" in processes.command(pid).partition(" ")[0]]
+    engines = [pid for pid in engines if "sentinel" not in processes.command(pid)]
+    assert engines
+    for pid in engines:
+        processes.send(pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("mode", ["disabled", "enabled"])
+@pytest.mark.parametrize("fault", ["unplugged", "withdrawn"])
+def test_a_stale_replica_waits_for_the_primary_once_the_current_one_has_crashed(caches, mode, fault):
+    region = caches.region
+    group = caches.create_group("shop", NumNodeGroups=1, ReplicasPerNodeGroup=2, ClusterMode=mode)
+    (primary,) = primary_hosts(caches)
+    stale, current = (host for host in HOSTS if host != primary)
+    port = members(region, "shop", "primary")[0]["address"].rpartition(":")[2]
+    cuts = [f"ip saddr {host} tcp dport {port}" for host in (stale, current)]
+    # Socket buffers would bring the replica up to date, if only its acknowledgements were dropped.
+    region.drop(stale, f"ip saddr {primary} tcp sport {port}")
+    with ClusterLedger(group) if mode == "enabled" else CacheLedger(primary_of(group)) as ledger:
+        ledger.wait_for_more()
+    # The primary sees the crash, and the restarted replica cannot copy it.
+    rules = [cuts[0], f"{cuts[1]} tcp flags & syn == syn"]
+    region.drop(primary, *rules)
+    crash_cache_engines(region, current)
+    if fault == "unplugged":
+        region.hosts.plug(primary, "down")
+    else:
+        region.drop(primary, *rules, "meta length > 1400")
+        until(lambda: "withdraws" in region.log(primary).read_text(), 30, "the primary's host withdraws")
+    holds(lambda: not any("ailover" in event for event in caches.events("shop")), 8, "no failover", pause=1)
+    region.drop(stale)
+    region.drop(primary)
+    region.hosts.plug(primary, "up")
+    region.wait_whole()
+    assert ledger.lost() == []
+
+
+def sentinel_log(region, host):
+    (log,) = region.data(host).glob("regions/*/nodes/*/caches/sentinel/log/server.log")
+    return log.read_text()
+
+
+def test_a_replica_behind_a_cut_link_does_not_delay_a_dead_primarys_failover(caches):
+    region = caches.region
+    group = caches.create_group("shop")
+    (primary,) = primary_hosts(caches)
+    stale = next(host for host in HOSTS if host not in (primary, region.leader()))
+    with CacheLedger(primary_of(group)) as ledger:
+        # Calls between nodes go on over their connections, so no host withdraws.
+        port = members(region, "shop", "primary")[0]["address"].rpartition(":")[2]
+        region.drop(stale, f"ip saddr {primary} tcp sport {port}", f"ip saddr {primary} tcp flags == syn | ack")
+        until(lambda: "+sdown master" in sentinel_log(region, stale), 20, "its Sentinel misses the primary")
+        ledger.wait_for_more()
+        crash_cache_engines(region, primary)
+        until(lambda: primary not in primary_hosts(caches), 30, "the group fails over")
+        ledger.wait_for_more()
+    assert any(" succeeds " in region.log(host).read_text() for host in HOSTS), "it was left to the Sentinels"
     assert ledger.lost() == []

@@ -4,8 +4,6 @@
 //! nodes keep failovers as quick as on a small one.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-use std::ops::Range;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -16,8 +14,6 @@ use quorate_base::{NodeId, UnixMillis};
 /// A node with more members than this is crowded.
 const FEW_MEMBERS: usize = 8;
 const MANY_MEMBERS: usize = 20;
-/// The time over which a node with many members spreads the restarts of its replicas.
-const RESTART_SPREAD_MS: Range<u64> = 1_500..5_000;
 /// How long an alert lasts: engines notice a loss a little later than their node.
 const ALERT_FOR: Duration = Duration::from_secs(2);
 
@@ -66,18 +62,6 @@ impl Polling {
         })
     }
 
-    /// How long a replica that takes no [`crate::Turn`] stays down. All at once would make all their primaries fork at once.
-    #[must_use]
-    pub fn restart_delay(&self, member: &impl Hash) -> Duration {
-        if self.members() <= MANY_MEMBERS {
-            return Duration::ZERO;
-        }
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(member);
-        Duration::from_millis(
-            RESTART_SPREAD_MS.start + hash % (RESTART_SPREAD_MS.end - RESTART_SPREAD_MS.start),
-        )
-    }
-
     /// Reports that a node has just ended, fallen silent or failed its health check.
     pub fn alert(&self, node: &NodeId) {
         self.alerts
@@ -90,6 +74,12 @@ impl Polling {
             .borrow()
             .iter()
             .any(|(node, at)| at.elapsed() < ALERT_FOR && matters(node))
+    }
+
+    /// The time since the last alert about a node.
+    #[must_use]
+    pub fn alert_age(&self, node: &NodeId) -> Option<Duration> {
+        self.alerts.borrow().get(node).map(Instant::elapsed)
     }
 
     /// Waits for the next alert.
@@ -119,17 +109,6 @@ mod tests {
             until_tick(UnixMillis(11_200), polling.idle_period()).as_millis(),
             300
         );
-    }
-
-    #[test]
-    fn only_many_members_spread_their_restarts() {
-        let polling = Polling::default();
-        assert_eq!(polling.restart_delay(&1), Duration::ZERO);
-        let _members: Vec<_> = (0..30).map(|_| polling.count_member()).collect();
-        let seconds: std::collections::BTreeSet<_> = (0..100)
-            .map(|n| polling.restart_delay(&n).as_secs())
-            .collect();
-        assert_eq!(seconds, [1, 2, 3, 4].into());
     }
 
     #[tokio::test(start_paused = true)]

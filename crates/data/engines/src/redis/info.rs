@@ -60,8 +60,8 @@ pub struct ReplicaInfo {
     pub linked: bool,
     /// Whether a full copy is being received.
     pub copying: bool,
-    /// Whole seconds since the primary last sent something; none without a link.
-    pub silent_s: Option<u64>,
+    /// Whether it has had a link since it started or last led. If not, it may have lost writes that it had confirmed.
+    pub was_linked: bool,
 }
 
 impl ServerInfo {
@@ -88,9 +88,7 @@ impl ServerInfo {
             primary: primary(),
             linked: is("master_link_status", "up"),
             copying: is("master_sync_in_progress", "1"),
-            silent_s: fields
-                .get("master_last_io_seconds_ago")
-                .and_then(|seconds| seconds.parse().ok()),
+            was_linked: !is("master_link_down_since_seconds", "-1"),
         });
         // A fenced replica that loses its link forgets its primary, and shows offset 1. Its backlog still tells what it has applied.
         let has_forgotten = is("slave_repl_offset", "1") && !is("cluster_enabled", "1");
@@ -143,7 +141,7 @@ mod tests {
         let info = ServerInfo::parse(text);
         let replica = info.replica.unwrap();
         assert_eq!(replica.primary, Some("127.0.1.1:20001".parse().unwrap()));
-        assert_eq!(replica.silent_s, Some(3));
+        assert!(replica.was_linked);
         assert!(replica.linked && !replica.copying && !info.loading);
         assert_eq!((info.offset, info.memory_bytes), (140, 1024));
         let info =

@@ -43,6 +43,8 @@ pub struct WatchedMaster {
     pub failing_over: bool,
     /// Whether this Sentinel holds it for gone.
     pub down: bool,
+    /// For how long it has.
+    pub down_ms: u64,
     /// Whether it has left a ping unanswered, or takes no connection.
     pub is_silent: bool,
     /// After how much silence this Sentinel considers it down.
@@ -64,6 +66,7 @@ impl WatchedMaster {
             config_epoch,
             failing_over: false,
             down: false,
+            down_ms: 0,
             is_silent: false,
             down_after_ms: BUSY_MAX_MS,
             other_sentinels: 0,
@@ -83,6 +86,8 @@ pub struct WatchedReplica {
     pub linked: bool,
     /// Whether the Sentinel may promote it, as its priority says.
     pub promotable: bool,
+    /// The replication offset in its last INFO, by which the Sentinel ranks it.
+    pub offset: u64,
 }
 
 impl RedisClient {
@@ -225,6 +230,7 @@ fn master(fields: &Fields) -> Option<WatchedMaster> {
         config_epoch: number(fields, "config-epoch"),
         failing_over: has_flag(fields, "failover_in_progress"),
         down: has_flag(fields, "s_down") || has_flag(fields, "o_down"),
+        down_ms: number(fields, "s-down-time"),
         is_silent: has_flag(fields, "disconnected")
             || number::<u64>(fields, "last-ping-sent") > SILENT_AFTER_MS,
         down_after_ms: number(fields, "down-after-milliseconds"),
@@ -241,5 +247,6 @@ fn replica(fields: &Fields) -> Option<WatchedReplica> {
             .get("master-link-status")
             .is_some_and(|status| status == "ok"),
         promotable: number::<u32>(fields, "slave-priority") > 0,
+        offset: number(fields, "slave-repl-offset"),
     })
 }

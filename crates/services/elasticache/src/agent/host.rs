@@ -85,7 +85,7 @@ pub struct AgentHost {
     installs: RwLock<Arc<Installs>>,
     /// What this node's Sentinels say, by cache: where the primary is, and what else is told of it.
     elected: Mutex<BTreeMap<String, (SocketAddr, Watched)>>,
-    /// Rings when one of them names another primary.
+    /// Rings when one of them names another primary, or finds one down or back.
     pub(crate) turns: watch::Sender<()>,
     /// When a replica of this zone was last fenced.
     pub(crate) fenced_at: watch::Sender<Option<std::time::Instant>>,
@@ -304,13 +304,21 @@ impl AgentHost {
         self.elections().get(cache).map(|(at, _)| *at)
     }
 
+    /// The primary of a cache, while this node's Sentinel considers it down.
+    pub(crate) fn primary_down(&self, cache: &str) -> Option<SocketAddr> {
+        self.elections()
+            .get(cache)
+            .filter(|(_, seen)| seen.down)
+            .map(|(at, _)| *at)
+    }
+
     /// Keeps what a Sentinel says of a cache, for members here and for the node's session.
     pub(crate) fn note_election(&self, cache: &str, primary: SocketAddr, seen: Watched) {
         let kept = self.elections().insert(cache.to_owned(), (primary, seen));
         if kept.map(|(_, seen)| seen) != Some(seen) {
             self.observe_elections();
         }
-        if kept.is_some_and(|(known, _)| known != primary) {
+        if kept.is_some_and(|(known, before)| known != primary || before.down != seen.down) {
             self.turns.send_replace(());
         }
     }

@@ -2,9 +2,11 @@
 
 use quorate_control::Stored;
 
+use super::silence::ANSWER_WAIT;
 use crate::agent::driver::StepError;
 use crate::agent::marker::Marker;
 use crate::agent::member::Member;
+use crate::decide::in_sync::responsive;
 use crate::events;
 use crate::model::{Cache, EngineState, Shard};
 
@@ -26,7 +28,7 @@ impl Member {
             .write(&self.root)?)
     }
 
-    /// Keeps the engine down while its node is withdrawn, if its shard can do without it. True if it does.
+    /// Keeps the engine down while its node is withdrawn, if its shard can do without it. True if the member takes no other step.
     ///
     /// Sentinels and clusters judge by pings, which such a host still answers.
     pub(super) async fn stays_down(&mut self, cache: &Cache, shard: &Shard) -> bool {
@@ -34,7 +36,11 @@ impl Member {
         if !(self.host.lease.is_withdrawn() && is_dispensable) {
             return false;
         }
+        if self.has_last_copy(shard).await {
+            return true;
+        }
         if let Some(engine) = &self.engine {
+            tracing::warn!(member = %self.id.folder(), "a cache engine is killed, as its node has withdrawn");
             engine.process().kill().await;
             self.drop_engine();
         }
@@ -44,5 +50,23 @@ impl Member {
             Some(String::from("its host fails the health check")),
         );
         true
+    }
+
+    /// Whether the engine leads without an append-only file, one replica is gone, and no other keeps up.
+    async fn has_last_copy(&self, shard: &Shard) -> bool {
+        let in_memory = self
+            .engine
+            .as_ref()
+            .filter(|engine| engine.durable.is_none());
+        let Some(redis) = in_memory.and_then(|engine| engine.redis()) else {
+            return false;
+        };
+        // An engine that does not answer may hang on its disk, and must make way.
+        let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
+            return false;
+        };
+        info.replica.is_none()
+            && info.followers.len() < shard.replicas().count()
+            && responsive(shard, &info.followers).is_empty()
     }
 }

@@ -25,6 +25,7 @@ use crate::agent::metrics::Measured;
 use crate::agent::snapshot::Taking;
 use crate::decide::cluster::{successor_of, wait_to_start};
 use crate::decide::member::{EngineFacts, MemberFacts, MemberStep};
+use crate::decide::restart::restart_delay;
 use crate::decide::successor::is_watched;
 use crate::decide::whole::{has_its_epoch, may_lack};
 use crate::model::{
@@ -246,7 +247,7 @@ impl Member {
                 let is_restart = primary.is_some() && record.state == MemberState::Running;
                 if is_restart
                     && self.down_since.elapsed()
-                        < self.host.lease.polling().restart_delay(&self.root)
+                        < restart_delay(&self.root, self.host.placed()?.len())
                 {
                     self.tell(shard, EngineState::Down, Some(QUEUED.to_owned()));
                     return Ok(Progress::Waiting);

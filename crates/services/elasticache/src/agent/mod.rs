@@ -32,6 +32,7 @@ mod silence;
 mod snapshot;
 mod start;
 mod supervise;
+mod survey;
 mod wanted;
 
 pub use host::{AgentConfig, AgentHost, Installs};

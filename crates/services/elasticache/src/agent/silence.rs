@@ -4,6 +4,7 @@
 //! acknowledges writes that a failover would lose. Its port and its node still answer, and those of a dead engine do not.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::time::Duration;
 
 use quorate_control::{CatalogError, NodeRecord, Stored, answers, refuses};
@@ -19,8 +20,11 @@ use crate::model::{Cache, Shard};
 /// How long a node may take to answer for its silent engine.
 const NODE_WAIT: Duration = Duration::from_secs(2);
 
+/// The same for a node that failed a health check within `SUSPECT_FOR`. A flapping link is back before `NODE_WAIT` and an election are over.
+const SUSPECT_WAIT: Duration = Duration::from_millis(500);
+const SUSPECT_FOR: Duration = Duration::from_secs(8);
 /// How long another replica, or the catalog, may take to answer.
-const ANSWER_WAIT: Duration = Duration::from_millis(500);
+pub(super) const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
 /// How an engine is known to be gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,20 +42,35 @@ impl AgentHost {
         shard: &Shard,
         at: SocketAddr,
     ) -> Result<Option<Gone>, CatalogError> {
-        if refuses(at).await {
-            return Ok(Some(Gone::Dead));
-        }
+        // Both take their timeouts on a silent host, so they run together.
+        let (mut refusal, mut node) = (pin!(refuses(at)), pin!(self.node_answers(shard, at)));
+        let (is_dead, is_there) = tokio::select! {
+            is_dead = &mut refusal => (is_dead, is_dead || node.await?),
+            is_there = &mut node => (refusal.await, is_there?),
+        };
+        Ok(if is_dead {
+            Some(Gone::Dead)
+        } else {
+            (!is_there).then_some(Gone::Silent)
+        })
+    }
+
+    async fn node_answers(&self, shard: &Shard, at: SocketAddr) -> Result<bool, CatalogError> {
         let member = shard.members.values().find(|m| m.address == Some(at));
         let node = member.and_then(|member| member.node.as_ref());
         let (Some(caller), Some(node)) = (&self.caller, node) else {
-            return Ok(Some(Gone::Silent));
+            return Ok(false);
         };
         let Some(known) = self.catalog.view().read::<NodeRecord>(node.as_str())? else {
-            return Ok(Some(Gone::Silent));
+            return Ok(false);
         };
-        let is_there = *node == self.config.node
-            || answers(caller, node, known.record.address, NODE_WAIT).await;
-        Ok((!is_there).then_some(Gone::Silent))
+        let is_suspect = self
+            .lease
+            .polling()
+            .alert_age(node)
+            .is_some_and(|age| age < SUSPECT_FOR);
+        let wait = if is_suspect { SUSPECT_WAIT } else { NODE_WAIT };
+        Ok(*node == self.config.node || answers(caller, node, known.record.address, wait).await)
     }
 }
 
@@ -83,7 +102,7 @@ impl Member {
         };
         let may = may
             && self.reaches_quorum(stored).await
-            && !self.is_behind_another_replica(cache, shard).await?;
+            && self.is_furthest_replica(cache, shard).await?;
         if let Some(redis) = self.engine.as_ref().and_then(|engine| engine.redis())
             && told != Some(may)
         {
@@ -105,35 +124,13 @@ impl Member {
     }
 
     /// Engines rank themselves by gossiped offsets, which are stale after a partition. So the other replicas are asked.
-    async fn is_behind_another_replica(
-        &self,
-        cache: &Cache,
-        shard: &Shard,
-    ) -> Result<bool, StepError> {
-        let own = self
-            .engine
-            .as_ref()
-            .and_then(|engine| engine.info.as_ref())
-            .map_or(0, |info| info.offset);
-        let others = shard
-            .members
-            .iter()
-            .filter(|(number, _)| **number != self.id.member);
-        let addresses: Vec<_> = others
-            .filter_map(|(_, member)| member.address)
-            .filter(|at| Some(*at) != self.cluster.silent_primary)
-            .collect();
-        for at in addresses {
-            let other = self.host.reach(cache, at)?;
-            // One that does not answer may have been lost with the primary.
-            if let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, other.info()).await
-                && info.replica.is_some()
-                && info.offset > own
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    async fn is_furthest_replica(&self, cache: &Cache, shard: &Shard) -> Result<bool, StepError> {
+        let info = self.engine.as_ref().and_then(|engine| engine.info.as_ref());
+        let (Some(own), Some(primary)) = (info, self.cluster.silent_primary) else {
+            return Ok(false);
+        };
+        let survey = self.host.survey_replicas(cache, shard, primary).await?;
+        Ok(survey.allows_election && survey.furthest_offset <= own.offset)
     }
 }
 

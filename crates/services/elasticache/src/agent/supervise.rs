@@ -57,7 +57,11 @@ impl Member {
         } else {
             let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
             let replica = info.and_then(|info| info.replica.as_ref());
-            let lost = replica.is_some_and(|replica| !replica.linked && !replica.copying);
+            // Behind a cut link, a replica stays linked for a minute, and would delay the promotion of one that saw the primary die.
+            let down = self.host.primary_down(&cache.id);
+            let lost = replica.is_some_and(|replica| {
+                !replica.copying && (!replica.linked || (down.is_some() && down == replica.primary))
+            });
             self.lost_since = lost.then(|| self.lost_since.unwrap_or_else(Instant::now));
             self.tell_priority().await?;
             self.hand_over(cache, shard).await?;

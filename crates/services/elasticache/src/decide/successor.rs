@@ -14,6 +14,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use quorate_base::ZoneName;
+
+use super::witness::witnesses;
 use crate::decide::member::ELECTION_WAIT_MS;
 use crate::model::{
     Cache, CacheKind, EngineState, MemberNumber, MemberReport, MemberState, Shard, Watched,
@@ -21,6 +24,10 @@ use crate::model::{
 
 /// How long after a certain death a successor may be named at once. Sentinels and clusters begin to elect only later.
 pub const AT_ONCE_MS: u64 = 2_000;
+/// The quorum of a Sentinel that starts no election.
+pub const ONLY_VOTES: u16 = u16::MAX;
+/// How long the other Sentinels leave an election to the first one.
+const HEAD_START_MS: u64 = 2_000;
 /// How long replicas are without a primary that was lost while it handed over.
 const HAND_OVER_LOST_MS: u64 = 3_000;
 /// The same while no Sentinel knows a replica, as after a start of the whole region: the primary's host may take longer. And
@@ -59,7 +66,18 @@ pub fn primary_to_watch(cache: &Cache, shard: &Shard) -> Option<SocketAddr> {
 /// promote votes alone: elected itself it would do nothing, and keep the others from it for seconds.
 #[must_use]
 pub fn quorum(seen: Watched) -> u16 {
-    if seen.replicas > 0 { 2 } else { u16::MAX }
+    if seen.replicas > 0 { 2 } else { ONLY_VOTES }
+}
+
+/// Whether a zone's Sentinel may start to replace a silent primary, which it has considered down for `down_ms`.
+///
+/// The two that are left would start together. Each would vote for itself, and they would try again only after 4 s.
+#[must_use]
+pub fn may_start_election(shard: &Shard, zone: &ZoneName, down_ms: u64) -> bool {
+    let first = witnesses(shard)
+        .first()
+        .and_then(|number| shard.members[number].zone());
+    down_ms >= HEAD_START_MS || first.is_none_or(|first| first == *zone)
 }
 
 /// Whether a Sentinel has to be told anew where the primary is. Told of one that was gone, it never heard of a replica, and
@@ -233,6 +251,19 @@ mod tests {
         let reports = of.iter().map(|(n, r)| (MemberNumber(*n), r.clone()));
         let shard = &cache.topology.shards[&SHARD];
         decide_successor(&cache, shard, &reports.collect(), 59_999, seen).map(|to| to.0)
+    }
+
+    #[test]
+    fn one_sentinel_starts_an_election_and_the_other_steps_in_later() {
+        let cache = fixture::cache(3);
+        let shard = cache.topology.shards.values().next().unwrap();
+        let starters = |down_ms| {
+            shard
+                .replicas()
+                .filter(|(_, replica)| may_start_election(shard, &replica.zone().unwrap(), down_ms))
+                .count()
+        };
+        assert_eq!([0, HEAD_START_MS].map(starters), [1, 2]);
     }
 
     #[test]

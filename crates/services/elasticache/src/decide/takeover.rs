@@ -8,6 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::witness::{CopyState, may_promote, witnesses};
 use crate::decide::successor::{Reports, is_primary_gone, saw_death};
 use crate::model::{
     EngineState, MemberNumber, MemberReport, MemberState, ReplicationLink, Shard, ShardNumber,
@@ -17,6 +18,8 @@ use crate::model::{
 /// How long a vote may take: a replica asks for votes after about two seconds, and again only six seconds later; while slots
 /// move, the epoch that it asks for may be past when it asks.
 pub const VOTE_WAIT_MS: u64 = 7_000;
+/// How long a silent member is waited for, if it may have the last copy of a confirmed write. Less than a crashed primary waits.
+const LAST_COPY_WAIT_MS: u64 = 20_000;
 
 /// What is reported of each shard's members.
 pub type ShardReports = BTreeMap<ShardNumber, Reports>;
@@ -61,12 +64,34 @@ pub fn decide_takeover(
                 let reports = reports.get(number)?;
                 let at_once = successor(shard, reports, 0)
                     .filter(|to| is_primary_gone(shard, reports) && saw_death(&reports[to]));
+                let lost_ms_min = if may_promote_now(shard, reports) {
+                    lost_ms_min
+                } else {
+                    LAST_COPY_WAIT_MS
+                };
                 at_once.or_else(|| successor(shard, reports, lost_ms_min))
             };
             shard.takeover.filter(is_able).or_else(successor)
         };
         (named != shard.takeover).then_some((*number, named))
     })
+}
+
+fn may_promote_now(shard: &Shard, reports: &Reports) -> bool {
+    let state = |number| match reports.get(&number) {
+        Some(report) if report.is_whole => CopyState::Intact,
+        Some(_) => CopyState::Lost,
+        None => CopyState::Silent,
+    };
+    let is_dead = reports.values().any(|report| report.primary_dead);
+    let primary = shard
+        .primary
+        .filter(|_| !is_dead)
+        .map_or(CopyState::Lost, state);
+    may_promote(
+        primary,
+        &witnesses(shard).into_iter().map(state).collect::<Vec<_>>(),
+    )
 }
 
 /// Of the members that have all that the primary had and have held it for gone for so long, the one that is furthest. One that
@@ -136,6 +161,28 @@ mod tests {
         assert_eq!(named(noticed(), replica(11, false, true, true)), Some(3));
         let lacking = replica(11, false, false, false);
         assert_eq!(named(noticed(), lacking), Some(2), "it would never say so");
+    }
+
+    #[test]
+    fn a_silent_primary_is_waited_for_once_a_replica_has_crashed() {
+        let topology = fixture::cache(3).topology;
+        let named = |primary_lost_ms, is_other_whole| {
+            let candidate = MemberReport {
+                primary_lost_ms,
+                ..replica(10, false, true, true)
+            };
+            let other = replica(0, false, is_other_whole, is_other_whole);
+            let reports = Reports::from([(MemberNumber(2), candidate), (MemberNumber(3), other)]);
+            decide_takeover(
+                &topology,
+                &ShardReports::from([(ShardNumber(1), reports)]),
+                false,
+            )
+            .and_then(|(_, to)| to)
+        };
+        assert_eq!(named(0, true), Some(MemberNumber(2)));
+        assert_eq!(named(VOTE_WAIT_MS, false), None);
+        assert_eq!(named(LAST_COPY_WAIT_MS, false), Some(MemberNumber(2)));
     }
 
     #[test]

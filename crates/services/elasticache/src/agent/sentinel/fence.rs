@@ -4,8 +4,12 @@
 //! `WAIT` confirmed by those others, and the writes would be lost. Each zone fences only its own replicas, so that one cut link
 //! does not stop them all. A member's driver lifts the fence when the engine gets another role or primary.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
+
+use quorate_control::Stored;
+use quorate_engines::sentinel::WatchedReplica;
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
@@ -35,14 +39,13 @@ impl AgentHost {
 
     /// Fences this zone's replicas of a silent primary, or renews their fence.
     ///
-    /// Returns the time until all Sentinels know their final offsets. Over a flapping link, one may have confirmed a write a moment ago,
-    /// which a replica that was fenced earlier lacks.
+    /// Returns their offsets.
     pub(super) async fn fence_replicas(
         &self,
         cache: &Cache,
         shard: &Shard,
         primary: SocketAddr,
-    ) -> Duration {
+    ) -> BTreeMap<SocketAddr, u64> {
         let zone = self.config.node.zone();
         let addresses: Vec<_> = shard
             .members
@@ -50,18 +53,56 @@ impl AgentHost {
             .filter(|member| member.node.as_ref().is_some_and(|node| node.zone() == zone))
             .filter_map(|member| member.address.filter(|at| *at != primary))
             .collect();
-        let mut ranked_in = Duration::ZERO;
+        let mut offsets = BTreeMap::new();
         for replica in addresses {
             let fenced =
                 tokio::time::timeout(ANSWER_WAIT, self.fence(cache, replica, primary)).await;
             match fenced {
-                Ok(Ok(time)) => ranked_in = ranked_in.max(time),
+                Ok(Ok(offset)) => offsets.extend(offset.map(|offset| (replica, offset))),
                 _ => {
                     tracing::warn!(%replica, ?fenced, "a replica of a silent primary was not fenced")
                 }
             }
         }
-        ranked_in
+        offsets
+    }
+
+    /// Waits until the Sentinels outside the primary's zone know the offsets of fenced replicas. Over a flapping link, one may have
+    /// confirmed a write a moment ago, which a replica that was fenced earlier lacks.
+    pub(super) async fn await_ranking(
+        &self,
+        cache: &Stored<Cache>,
+        shard: &Shard,
+        offsets: &BTreeMap<SocketAddr, u64>,
+    ) -> Result<(), StepError> {
+        let primary = shard
+            .primary_member()
+            .and_then(|member| member.node.as_ref());
+        let sentinels = self.reach_sentinels(&cache.record, |node| {
+            primary.is_none_or(|primary| primary.zone() != node.zone())
+        })?;
+        let is_current = |known: Vec<WatchedReplica>| {
+            known.iter().all(|replica| {
+                offsets
+                    .get(&replica.address)
+                    .is_none_or(|offset| replica.offset >= *offset)
+            })
+        };
+        let ranked = async {
+            for sentinel in &sentinels {
+                while !sentinel
+                    .watched_replicas(&cache.id)
+                    .await
+                    .is_ok_and(is_current)
+                {
+                    tokio::time::sleep(POLL_EVERY).await;
+                }
+            }
+        };
+        if tokio::time::timeout(RANKED_WITHIN, ranked).await.is_err() {
+            tracing::warn!(cache = %cache.id, "a Sentinel has not confirmed the offset of a fenced replica");
+        }
+        Ok(())
     }
 
     async fn fence(
@@ -69,18 +110,15 @@ impl AgentHost {
         cache: &Cache,
         replica: SocketAddr,
         primary: SocketAddr,
-    ) -> Result<Duration, StepError> {
+    ) -> Result<Option<u64>, StepError> {
         let client = self.reach(cache, replica)?;
         let link = client.info().await?.replica;
         // One without a link is fenced too: it connects as soon as the primary resumes.
         if link.is_some_and(|link| link.primary == Some(primary)) {
             client.pause_writes(FENCED_FOR).await?;
             self.fenced_at.send_replace(Some(Instant::now()));
-            let silent_s = client.info().await?.replica.and_then(|link| link.silent_s);
-            if silent_s.is_some_and(|seconds| seconds <= RANKED_WITHIN.as_secs()) {
-                return Ok(RANKED_WITHIN);
-            }
+            return Ok(Some(client.info().await?.offset));
         }
-        Ok(Duration::ZERO)
+        Ok(None)
     }
 }

@@ -10,17 +10,13 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use quorate_control::{CatalogError, Stored, next_tick};
-use quorate_engines::redis::{RedisClient, RedisTls};
-use quorate_engines::sentinel::{
-    BUSY_MAX_MS, DEAD_AFTER_MS, DOWN_AFTER_MS, RunningSentinel, SentinelEvents, WatchedMaster,
-    Watching,
-};
+use quorate_engines::redis::RedisTls;
+use quorate_engines::sentinel::{RunningSentinel, SentinelEvents, WatchedMaster, Watching};
 
 use crate::agent::driver::StepError;
 use crate::agent::election::Election;
 use crate::agent::host::AgentHost;
 use crate::agent::sentinel::others::introduce;
-use crate::agent::silence::Gone;
 use crate::decide::successor::{is_blind, primary_to_watch, quorum};
 use crate::model::{Cache, Desired, Shard, ShardNumber, Watched};
 
@@ -203,11 +199,8 @@ impl Keeper {
                     introduce(own, &news, &self.others).await?;
                     told.elected = wanted.elected;
                 }
-                let seen = seen(master);
-                if master.quorum != quorum(seen) {
-                    own.set_quorum(&master.name, quorum(seen)).await?;
-                }
-                self.host.note_election(&master.name, master.address, seen);
+                self.host
+                    .note_election(&master.name, master.address, seen(master));
                 let shard = wanted.cache.record.topology.shards.get(&wanted.shard);
                 if let Some(leader) = shard.and_then(|shard| shard.member_at(master.address)) {
                     let election = Election {
@@ -223,43 +216,14 @@ impl Keeper {
             .iter()
             .filter(|master| self.watching.contains_key(&master.name));
         let watched = watched.filter_map(|master| Some((master, wanted.get(&master.name)?)));
-        try_join_all(watched.map(|(master, wanted)| self.set_patience(own, master, wanted)))
-            .await?;
+        // A Sentinel that was just told of a successor has no election to prepare.
+        let watched = watched.filter(|(master, wanted)| master.config_epoch >= wanted.elected);
+        try_join_all(watched.map(|(master, wanted)| {
+            self.host
+                .steer_election(own, master, &wanted.cache, wanted.shard)
+        }))
+        .await?;
         self.begin_watching(wanted).await
-    }
-
-    /// Has the Sentinel wait long for a primary that may be busy, and briefly for one that is gone.
-    async fn set_patience(
-        &self,
-        own: &RedisClient,
-        master: &WatchedMaster,
-        wanted: &Wanted,
-    ) -> Result<(), StepError> {
-        let cache = &wanted.cache.record;
-        let shard = cache.topology.shards.get(&wanted.shard);
-        let patience_ms = match shard {
-            _ if !master.is_silent && !master.down => BUSY_MAX_MS,
-            // Asking a silent node again would hold up the news of the election.
-            _ if master.down_after_ms != BUSY_MAX_MS => master.down_after_ms,
-            Some(shard) => match self.host.is_gone(shard, master.address).await? {
-                Some(Gone::Dead) => DEAD_AFTER_MS,
-                Some(Gone::Silent) => DOWN_AFTER_MS,
-                None => BUSY_MAX_MS,
-            },
-            None => BUSY_MAX_MS,
-        };
-        if let Some(shard) = shard
-            && patience_ms == DOWN_AFTER_MS
-        {
-            let ranked_in = self.host.fence_replicas(cache, shard, master.address).await;
-            if master.down_after_ms != patience_ms {
-                tokio::time::sleep(ranked_in).await;
-            }
-        }
-        if master.down_after_ms != patience_ms {
-            own.set_down_after(&master.name, patience_ms).await?;
-        }
-        Ok(())
     }
 
     /// Has the Sentinel watch what it does not yet.
@@ -361,7 +325,7 @@ impl Keeper {
     }
 }
 
-fn seen(master: &WatchedMaster) -> Watched {
+pub(super) fn seen(master: &WatchedMaster) -> Watched {
     Watched {
         others: master.other_sentinels,
         replicas: master.replicas,

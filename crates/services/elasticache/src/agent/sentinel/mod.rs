@@ -6,6 +6,7 @@
 mod fence;
 mod keeper;
 mod others;
+mod patience;
 mod process;
 
 pub(crate) use keeper::run_sentinels;

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use futures_util::future::join_all;
+use quorate_base::NodeId;
 
 use quorate_control::Stored;
 use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisTls};
@@ -21,24 +22,7 @@ impl AgentHost {
         cache: &Stored<Cache>,
         primary: Option<SocketAddr>,
     ) -> Result<bool, StepError> {
-        let view = self.catalog.view();
-        let Some(passwords) = view.read::<SentinelPasswords>(PASSWORDS)? else {
-            return Ok(false);
-        };
-        let encrypted = cache.record.settings.transit_encryption;
-        let root = match encrypted {
-            true => Some(self.client_certificates()?.ca),
-            false => None,
-        };
-        let sentinels = view.list::<Sentinel>()?;
-        let places = sentinels
-            .iter()
-            .filter_map(|sentinel| sentinel.record.place(encrypted));
-        let password = &passwords.record.inner;
-        let clients: Result<Vec<RedisClient>, _> = places
-            .map(|at| RedisClient::remote(at, root.as_deref(), AGENT_ACCOUNT, password))
-            .collect();
-        let clients = clients?;
+        let clients = self.reach_sentinels(&cache.record, |_| true)?;
         let said = join_all(clients.iter().map(RedisClient::watched)).await;
         let mut masters = said.into_iter().flatten().flatten();
         Ok(masters.any(|master| {
@@ -47,6 +31,37 @@ impl AgentHost {
                 && master.replicas > 0
                 && master.other_sentinels > 0
         }))
+    }
+
+    /// Clients of a cache's Sentinels, on the nodes that `picks` accepts.
+    pub(super) fn reach_sentinels(
+        &self,
+        cache: &Cache,
+        picks: impl Fn(NodeId) -> bool,
+    ) -> Result<Vec<RedisClient>, StepError> {
+        let view = self.catalog.view();
+        let Some(passwords) = view.read::<SentinelPasswords>(PASSWORDS)? else {
+            return Ok(Vec::new());
+        };
+        let encrypted = cache.settings.transit_encryption;
+        let root = match encrypted {
+            true => Some(self.client_certificates()?.ca),
+            false => None,
+        };
+        let password = &passwords.record.inner;
+        view.list::<Sentinel>()?
+            .iter()
+            .filter(|sentinel| sentinel.id.parse().is_ok_and(&picks))
+            .filter_map(|sentinel| sentinel.record.place(encrypted))
+            .map(|at| {
+                Ok(RedisClient::remote(
+                    at,
+                    root.as_deref(),
+                    AGENT_ACCOUNT,
+                    password,
+                )?)
+            })
+            .collect()
     }
 
     /// The ids and addresses of the other nodes' Sentinels.

@@ -1,0 +1,87 @@
+//! Asks the replicas of a silent primary for their state, before an election.
+
+use std::net::SocketAddr;
+
+use futures_util::future::try_join_all;
+use quorate_control::refuses;
+
+use super::driver::StepError;
+use super::host::AgentHost;
+use super::silence::ANSWER_WAIT;
+use crate::decide::witness::{CopyState, may_promote, witnesses};
+use crate::model::{Cache, Shard};
+
+pub(super) struct Survey {
+    /// See [`may_promote`].
+    pub(super) allows_election: bool,
+    pub(super) furthest_offset: u64,
+}
+
+impl AgentHost {
+    pub(super) async fn survey_replicas(
+        &self,
+        cache: &Cache,
+        shard: &Shard,
+        primary: SocketAddr,
+    ) -> Result<Survey, StepError> {
+        let asked: Vec<_> = shard
+            .members
+            .iter()
+            .filter_map(|(number, member)| {
+                let at = member.address.filter(|at| *at != primary)?;
+                Some(async move {
+                    self.ask_replica(cache, at)
+                        .await
+                        .map(|answer| (*number, answer))
+                })
+            })
+            .collect();
+        let answers = try_join_all(asked).await?;
+        let witnesses = witnesses(shard);
+        let states: Vec<_> = answers
+            .iter()
+            .filter(|(number, _)| witnesses.contains(number))
+            .map(|(_, (state, _))| *state)
+            .collect();
+        // A silent port takes a timeout, so it is tried only if the answer matters.
+        let allows_election = may_promote(CopyState::Silent, &states)
+            || may_promote(state_of_port(primary).await, &states);
+        Ok(Survey {
+            allows_election,
+            furthest_offset: answers
+                .iter()
+                .map(|(_, (_, offset))| *offset)
+                .max()
+                .unwrap_or(0),
+        })
+    }
+
+    /// A replica's state and offset.
+    async fn ask_replica(
+        &self,
+        cache: &Cache,
+        at: SocketAddr,
+    ) -> Result<(CopyState, u64), StepError> {
+        let client = self.reach(cache, at)?;
+        Ok(
+            match tokio::time::timeout(ANSWER_WAIT, client.info()).await {
+                Ok(Ok(info)) => match info.replica {
+                    Some(link) if link.was_linked => (CopyState::Intact, info.offset),
+                    Some(_) => (CopyState::Lost, info.offset),
+                    // It has just been promoted, and is no candidate.
+                    None => (CopyState::Intact, 0),
+                },
+                Ok(Err(_)) => (state_of_port(at).await, 0),
+                Err(_) => (CopyState::Silent, 0),
+            },
+        )
+    }
+}
+
+async fn state_of_port(at: SocketAddr) -> CopyState {
+    if refuses(at).await {
+        CopyState::Lost
+    } else {
+        CopyState::Silent
+    }
+}

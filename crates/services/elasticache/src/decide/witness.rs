@@ -1,0 +1,56 @@
+//! Whether a failover would lose a write that `WAIT 1` confirmed, although a copy of it may return.
+//!
+//! Such a write is on the primary and on any one replica. So the furthest replica has it only if all of them can be compared.
+
+use crate::model::{Member, MemberNumber, MemberState, Shard};
+
+/// The state of the data in a member's memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CopyState {
+    /// It answers, and has all that it ever confirmed.
+    Intact,
+    /// Its engine has ended, or has restarted and not copied its primary since.
+    Lost,
+    /// It does not answer, and may return with its data.
+    Silent,
+}
+
+/// The replicas that must be compared. Those in the primary's zone fail with it, and the loss of one zone must not delay a failover.
+pub(crate) fn witnesses(shard: &Shard) -> Vec<MemberNumber> {
+    let primary = shard.primary_member().and_then(Member::zone);
+    let elsewhere = shard
+        .replicas()
+        .filter(|(_, member)| member.state == MemberState::Running && member.zone() != primary);
+    elsewhere.map(|(number, _)| number).collect()
+}
+
+/// Whether the furthest replica may lead without delay: it has every confirmed write, or no better copy can return.
+pub(crate) fn may_promote(primary: CopyState, witnesses: &[CopyState]) -> bool {
+    witnesses.iter().all(|state| *state == CopyState::Intact)
+        || (primary != CopyState::Silent && !witnesses.contains(&CopyState::Silent))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CopyState::{Intact, Lost, Silent};
+    use super::*;
+    use crate::decide::fixture;
+    use crate::model::ShardNumber;
+
+    #[test]
+    fn a_failover_waits_only_if_a_silent_member_may_have_the_last_copy_of_a_write() {
+        assert!(may_promote(Silent, &[Intact, Intact]));
+        assert!(may_promote(Lost, &[Intact, Lost]));
+        assert!(!may_promote(Silent, &[Intact, Lost]));
+        assert!(!may_promote(Lost, &[Intact, Silent]));
+    }
+
+    #[test]
+    fn a_replica_in_the_primarys_zone_is_not_waited_for() {
+        let cache = fixture::cache(4);
+        assert_eq!(
+            witnesses(&cache.topology.shards[&ShardNumber(1)]),
+            [2, 3].map(MemberNumber)
+        );
+    }
+}
