@@ -1,5 +1,7 @@
 //! A member's part when its host is at fault: an older disk, or a failed health check.
 
+use std::time::{Duration, Instant};
+
 use quorate_control::Stored;
 
 use super::silence::ANSWER_WAIT;
@@ -9,6 +11,9 @@ use crate::agent::member::Member;
 use crate::decide::in_sync::responsive;
 use crate::events;
 use crate::model::{Cache, EngineState, Shard};
+
+/// A replica that answers again needs this time to catch up, and its agent to report that.
+const CATCH_UP: Duration = Duration::from_secs(5);
 
 impl Member {
     /// Has data from before a rollback of the disk count as incomplete, as after a crash without an append-only file.
@@ -53,7 +58,7 @@ impl Member {
     }
 
     /// Whether the engine leads without an append-only file, one replica is gone, and no other keeps up.
-    async fn has_last_copy(&self, shard: &Shard) -> bool {
+    async fn has_last_copy(&mut self, shard: &Shard) -> bool {
         let in_memory = self
             .engine
             .as_ref()
@@ -65,8 +70,14 @@ impl Member {
         let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
             return false;
         };
-        info.replica.is_none()
-            && info.followers.len() < shard.replicas().count()
+        if info.replica.is_some() {
+            return false;
+        }
+        if info.followers.len() < shard.replicas().count()
             && responsive(shard, &info.followers).is_empty()
+        {
+            self.last_copy_at = Some(Instant::now());
+        }
+        self.last_copy_at.is_some_and(|at| at.elapsed() < CATCH_UP)
     }
 }

@@ -50,6 +50,8 @@ pub(crate) struct Member {
     pub(crate) failing: Option<Failing>,
     /// Since when there is no engine.
     pub(crate) down_since: Instant,
+    /// When its engine, on a withdrawn node, was last found to have the only current copy.
+    pub(crate) last_copy_at: Option<Instant>,
     /// Since when its engine, a replica, is without its primary: in a cluster, holds it for gone and has all that it had.
     pub(crate) lost_since: Option<Instant>,
     /// Whether its engine, of a cluster, knows slots that nobody serves.
@@ -85,6 +87,7 @@ impl Member {
             restore_failures: 0,
             failing: None,
             down_since: Instant::now(),
+            last_copy_at: None,
             lost_since: None,
             uncovered: false,
             contradicts_since: None,
