@@ -1,7 +1,7 @@
 """A ledger that measures when a cache with cluster mode takes writes.
 
 After an error, redis-py's cluster client tries the nodes in random order, and spends a timeout on each silent one.
-This client asks only the configuration endpoint, so at most one timeout counts into an outage.
+This client asks only the configuration endpoint, which leads to a member that answers.
 """
 
 import redis
