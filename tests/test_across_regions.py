@@ -373,5 +373,7 @@ def test_sources_that_cannot_be_followed_are_refused(both):
 def test_the_drill_reports_the_writes_that_were_on_their_way(both, engine):
     with links(both, "delay 200ms", US, EU):
         verdict = json.loads(both.run("drill", "region", "--engine", engine, "--json", within=300).stdout)
-    assert 0 < verdict["lost"] < verdict["acknowledged"] and 0 < verdict["lost_ms"] < 10_000
+    assert verdict["lost"] < verdict["acknowledged"] and verdict["lost_ms"] < 10_000
+    # Nothing is lost if the replica's last poll falls between the last commit and the kill of the primary's zone.
+    assert (verdict["lost"] == 0) == (verdict["lost_ms"] == 0)
     eventually(lambda: Rds(both, US).identifiers() + Rds(both, EU).identifiers(), [], "it leaves nothing", within=90)
