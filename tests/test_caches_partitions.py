@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from harness import processes
-from harness.caches import CacheLedger, Caches, ClusterLedger, members, primary_of
+from harness.caches import CacheLedger, Caches, ClusterLedger, connect, members, primary_of
 from harness.host_region import HOSTS, needs_hosts, three_hosts
 from harness.page import NODES
 from harness.poll import holds, until
@@ -101,6 +101,34 @@ def test_a_stale_replica_waits_for_the_primary_once_the_current_one_has_crashed(
     region.hosts.plug(primary, "up")
     region.wait_whole()
     assert ledger.lost() == []
+
+
+@pytest.mark.parametrize("mode", ["disabled", "enabled"])
+@pytest.mark.parametrize("successor", ["crashes", "leads"])
+def test_a_withdrawn_host_keeps_its_primarys_memory_while_only_one_replica_is_current(caches, mode, successor):
+    region = caches.region
+    group = caches.create_group("shop", NumNodeGroups=1, ReplicasPerNodeGroup=2, ClusterMode=mode)
+    primary, port = members(region, "shop", "primary")[0]["address"].split(":")
+    stale, current = (host for host in HOSTS if host != primary)
+    region.drop(stale, f"ip saddr {primary} tcp sport {port}")
+    with ClusterLedger(group) if mode == "enabled" else CacheLedger(primary_of(group)) as ledger:
+        until(lambda: longest_lag_s(primary, port) >= 3, 20, "the primary sees the replica's lag")
+    region.drop(primary, "meta length > 1400")
+    until(lambda: "as its node has withdrawn" in region.log(primary).read_text(), 30, "the primary's host withdraws")
+    if successor == "crashes":
+        crash_cache_engines(region, current)
+        holds(lambda: not any("ailover" in event for event in caches.events("shop")), 8, "no failover", pause=1)
+    else:
+        until(lambda: current in primary_hosts(caches), 20, "the current replica leads", quiet=(AssertionError,))
+    region.drop(stale)
+    region.drop(primary)
+    region.wait_whole()
+    assert ledger.lost() == []
+
+
+def longest_lag_s(host, port):
+    with connect({"Address": host, "Port": int(port)}) as primary:
+        return max(replica["lag"] for replica in primary.info("replication").values() if isinstance(replica, dict))
 
 
 def sentinel_log(region, host):

@@ -213,6 +213,7 @@ pub(crate) async fn run(
     segments.route(&mut router);
     let aurora = aurora_agent(&folder, &config, &rds, &segments, &own, archive.clone());
     let caches = cache_agent(&parts)?;
+    caches.route(&mut router);
     let dynamodb = own.open_dynamodb(&folder, &config, &catalog).await?;
     dynamodb.route(&mut router);
     let agents = Agents::new(rds, aurora, caches)?;

@@ -3,17 +3,24 @@
 use std::time::{Duration, Instant};
 
 use quorate_control::Stored;
+use quorate_engines::Deadline;
+use quorate_engines::sentinel::BUSY_MAX_MS;
 
 use super::silence::ANSWER_WAIT;
 use crate::agent::driver::StepError;
 use crate::agent::marker::Marker;
 use crate::agent::member::Member;
 use crate::decide::in_sync::responsive;
+use crate::decide::withdrawal::{ReplicaCounts, Withdrawal, decide_withdrawal};
 use crate::events;
 use crate::model::{Cache, EngineState, Shard};
 
 /// A replica that answers again needs this time to catch up, and its agent to report that.
 const CATCH_UP: Duration = Duration::from_secs(5);
+
+/// No failover waits longer for a silent member.
+const FROZEN_MAX: Duration = Duration::from_millis(BUSY_MAX_MS as u64);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Member {
     /// Has data from before a rollback of the disk count as incomplete, as after a crash without an append-only file.
@@ -41,8 +48,10 @@ impl Member {
         if !(self.host.lease.is_withdrawn() && is_dispensable) {
             return false;
         }
-        if self.has_last_copy(shard).await {
-            return true;
+        match self.withdrawal(shard).await {
+            Withdrawal::Keep => return true,
+            Withdrawal::Freeze if self.freeze_until_return().await => return true,
+            Withdrawal::Freeze | Withdrawal::Kill => {}
         }
         if let Some(engine) = &self.engine {
             tracing::warn!(member = %self.id.folder(), "a cache engine is killed, as its node has withdrawn");
@@ -57,27 +66,53 @@ impl Member {
         true
     }
 
-    /// Whether the engine leads without an append-only file, one replica is gone, and no other keeps up.
-    async fn has_last_copy(&mut self, shard: &Shard) -> bool {
+    /// Only a primary without an append-only file is spared.
+    async fn withdrawal(&mut self, shard: &Shard) -> Withdrawal {
         let in_memory = self
             .engine
             .as_ref()
             .filter(|engine| engine.durable.is_none());
         let Some(redis) = in_memory.and_then(|engine| engine.redis()) else {
-            return false;
+            return Withdrawal::Kill;
         };
         // An engine that does not answer may hang on its disk, and must make way.
         let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
-            return false;
+            return Withdrawal::Kill;
         };
         if info.replica.is_some() {
-            return false;
+            return Withdrawal::Kill;
         }
-        if info.followers.len() < shard.replicas().count()
-            && responsive(shard, &info.followers).is_empty()
-        {
+        let withdrawal = decide_withdrawal(ReplicaCounts {
+            placed: shard.replicas().count(),
+            connected: info.followers.len(),
+            responsive: responsive(shard, &info.followers).len(),
+        });
+        if withdrawal == Withdrawal::Keep {
             self.last_copy_at = Some(Instant::now());
         }
-        self.last_copy_at.is_some_and(|at| at.elapsed() < CATCH_UP)
+        if self.last_copy_at.is_some_and(|at| at.elapsed() < CATCH_UP) {
+            return Withdrawal::Keep;
+        }
+        withdrawal
+    }
+
+    /// Freezes the engine, and thaws it when its node returns. False if the node has not returned within `FROZEN_MAX`.
+    async fn freeze_until_return(&self) -> bool {
+        let Some(engine) = &self.engine else {
+            return false;
+        };
+        tracing::warn!(member = %self.id.folder(), "a cache engine is frozen, as its node has withdrawn");
+        let began = Instant::now();
+        while began.elapsed() < FROZEN_MAX {
+            if !self.host.lease.is_withdrawn() {
+                return engine.process().set_lease(None);
+            }
+            // The guard freezes an engine whose lease has lapsed. It kills it 5 s later, unless the deadline moves.
+            engine
+                .process()
+                .set_lease(Some(Deadline::after(Duration::ZERO)));
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+        false
     }
 }

@@ -10,12 +10,15 @@ use std::time::Duration;
 use quorate_control::{CatalogError, NodeRecord, Stored, answers, refuses};
 use quorate_engines::redis::ClusterNode;
 use quorate_engines::sentinel::BUSY_MAX_MS;
+use quorate_region::transport::{Requester, Router};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::agent::member::{Member, millis};
 use crate::decide::successor::AT_ONCE_MS;
 use crate::model::{Cache, Shard};
+
+const IS_WITHDRAWN: &str = "caches.is-withdrawn";
 
 /// How long a node may take to answer for its silent engine.
 const NODE_WAIT: Duration = Duration::from_secs(2);
@@ -31,11 +34,19 @@ pub(super) const ANSWER_WAIT: Duration = Duration::from_millis(500);
 pub(crate) enum Gone {
     /// Its port is closed. The controller names a successor at once, so elections leave it time.
     Dead,
-    /// Its node is silent too.
+    /// Its node is silent too, or has withdrawn.
     Silent,
 }
 
 impl AgentHost {
+    /// Tells other nodes whether this one has withdrawn. Its silent engines are then frozen, and not busy.
+    pub fn route(&self, router: &mut Router) {
+        let lease = self.lease.clone();
+        router.on(IS_WITHDRAWN, move |_: Requester, (): ()| {
+            std::future::ready(Ok(lease.is_withdrawn()))
+        });
+    }
+
     /// Whether the silent engine of a shard at this address is gone.
     pub(crate) async fn is_gone(
         &self,
@@ -70,7 +81,16 @@ impl AgentHost {
             .alert_age(node)
             .is_some_and(|age| age < SUSPECT_FOR);
         let wait = if is_suspect { SUSPECT_WAIT } else { NODE_WAIT };
-        Ok(*node == self.config.node || answers(caller, node, known.record.address, wait).await)
+        if *node == self.config.node {
+            return Ok(true);
+        }
+        let address = known.record.address;
+        let (is_there, is_withdrawn) = tokio::join!(
+            answers(caller, node, address, wait),
+            caller.call(node, address, IS_WITHDRAWN, &(), wait)
+        );
+        // A node of an earlier release refuses the second call.
+        Ok(is_there && !matches!(is_withdrawn, Ok(true)))
     }
 }
 

@@ -18,4 +18,5 @@ pub mod status;
 pub mod successor;
 pub mod takeover;
 pub mod whole;
+pub(crate) mod withdrawal;
 pub(crate) mod witness;

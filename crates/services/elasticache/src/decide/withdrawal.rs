@@ -1,0 +1,51 @@
+//! What a withdrawn node does with a primary whose data is only in memory.
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Withdrawal {
+    /// The quickest failover: replicas see the death at once.
+    Kill,
+    /// The shard fails over as from a silent host. If the successor fails first, this copy can return.
+    Freeze,
+    /// It may have the last copy of a confirmed write.
+    Keep,
+}
+
+/// A shard's replicas, as its primary sees them.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ReplicaCounts {
+    pub(crate) placed: usize,
+    pub(crate) connected: usize,
+    pub(crate) responsive: usize,
+}
+
+pub(crate) fn decide_withdrawal(replicas: ReplicaCounts) -> Withdrawal {
+    match replicas.responsive {
+        0 if replicas.connected < replicas.placed => Withdrawal::Keep,
+        1 if replicas.placed > 1 => Withdrawal::Freeze,
+        _ => Withdrawal::Kill,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_primary_is_spared_while_a_stale_replica_could_outlive_the_current_one() {
+        for (placed, connected, responsive, expected) in [
+            (2, 2, 2, Withdrawal::Kill),
+            (1, 1, 1, Withdrawal::Kill),
+            (2, 2, 0, Withdrawal::Kill),
+            (2, 2, 1, Withdrawal::Freeze),
+            (2, 1, 1, Withdrawal::Freeze),
+            (2, 1, 0, Withdrawal::Keep),
+        ] {
+            let replicas = ReplicaCounts {
+                placed,
+                connected,
+                responsive,
+            };
+            assert_eq!(decide_withdrawal(replicas), expected, "{replicas:?}");
+        }
+    }
+}
