@@ -1,12 +1,14 @@
 """The standby of a MySQL or MariaDB stays equal and able to take over, whatever the master user does."""
 
 import signal
+import struct
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 import pymysql
 import pytest
+from pymysql.constants.COMMAND import COM_BINLOG_DUMP
 
 from harness import faults, processes, roots
 from harness.aws import MASTER, PASSWORD
@@ -115,6 +117,25 @@ def lose_primary_after(region, database, *statements):
     faults.wait_primary(region, NAME, standby, WITHIN_S)
     database.serves()
     region.zone("start", primary)
+
+
+def request_log(follower):
+    """Starts a semi-synchronous dump, and returns its first event. The follower then stays silent."""
+    with follower.cursor() as cursor:
+        cursor.execute("set @rpl_semi_sync_slave = 1, @mariadb_slave_capability = 4")
+        cursor.execute("set @master_binlog_checksum = @@global.binlog_checksum")
+    position, flags, server_id = 4, 0, 77
+    follower._execute_command(COM_BINLOG_DUMP, struct.pack("<IHI", position, flags, server_id))
+    return follower._read_packet().get_all_data()
+
+
+@mariadb_only
+def test_a_follower_reconnects_while_its_earlier_connection_is_silent(region, orders):
+    faults.wait_in_sync(region, NAME)
+    parameters = orders.parameters | {"read_timeout": 5}
+    with ExitStack() as connections:
+        for _ in range(3):
+            assert b"binlog." in request_log(connections.enter_context(pymysql.connect(**parameters)))
 
 
 def test_a_replica_outside_does_not_answer_for_the_standby(region, engine, orders):

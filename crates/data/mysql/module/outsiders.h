@@ -19,6 +19,9 @@ static int (*next_poll)(struct pollfd *files, nfds_t count, int timeout);
 /* Whether this thread could be the one that reads acknowledgements. */
 static int may_read_acknowledgements(void);
 
+/* The timeout that this thread's poll gets, in milliseconds. */
+static int poll_timeout(int requested);
+
 static void note_outsider(int file, int is_outsider)
 {
 	if (file >= 0 && file < SOCKETS_MAX && outsiders[file] != is_outsider)
@@ -45,7 +48,7 @@ int poll(struct pollfd *files, nfds_t count, int timeout)
 {
 	if (!next_poll)
 		next_poll = dlsym(RTLD_NEXT, "poll");
-	int ready = next_poll(files, count, timeout);
+	int ready = next_poll(files, count, poll_timeout(timeout));
 	for (nfds_t at = 0; ready > 0 && at < count; at++)
 	{
 		int file = files[at].fd;

@@ -34,7 +34,9 @@
 #define FOREVER 315360000000ul
 /* my_command.h */
 #define COM_BINLOG_DUMP 18
+#define COM_DAEMON 29
 #define UNSYNCED_MAX 8
+#define ACK_POLL_MS 250
 
 typedef void THD;
 
@@ -82,6 +84,16 @@ __attribute__((constructor)) static void find(void)
 static int may_read_acknowledgements(void)
 {
 	return 1;
+}
+
+/*
+ * An ending dump thread waits for the ACK receiver, but does not wake it from its poll. After a cut link no packet does either.
+ * The standby's next connection then waits for that thread for ever, and can block clients' logins.
+ */
+static int poll_timeout(int requested)
+{
+	THD *thd = is_complete && requested < 0 ? current_thd() : NULL;
+	return thd != NULL && current_command(thd) == COM_DAEMON ? ACK_POLL_MS : requested;
 }
 
 static void note_follower(int file)

@@ -63,6 +63,12 @@ static int may_read_acknowledgements(void)
 	return current_session() == NULL;
 }
 
+/* MySQL's ACK receiver has a timeout of its own. */
+static int poll_timeout(int requested)
+{
+	return requested;
+}
+
 static void note_session(int file)
 {
 	struct
