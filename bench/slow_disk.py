@@ -27,11 +27,13 @@ def slow_disk(sync_us):
     try:
         # Engines run as another account.
         folder.chmod(0o755)
-        library, view = folder / "slow_sync.so", folder / "etc"
+        view = folder / "etc"
+        subprocess.run(["cp", "-a", "/etc", view], check=True)
+        # Confined engines see /etc, but not this folder.
+        library = view / "slow_sync.so"
         compiler = ["cc", "-O2", "-shared", "-fPIC", f"-DSYNC_US={sync_us}", "-o", library, SOURCE]
         subprocess.run(compiler, check=True)
-        subprocess.run(["cp", "-a", "/etc", view], check=True)
-        (view / "ld.so.preload").write_text(f"{library}\n")
+        (view / "ld.so.preload").write_text(f"/etc/{library.name}\n")
         script = f'mount --bind {shlex.quote(str(view))} /etc && exec "$@"'
         yield ["unshare", "--mount", "sh", "-c", script, "sh"]
     finally:
