@@ -18,7 +18,7 @@ from . import cluster, meter
 from .loads import Pgbench, Sysbench
 from .side import BACK_S, Side
 
-USUAL = ("pair", "steady", "bulk", "reader", "failover", "lone")
+USUAL = ("pair", "steady", "bulk", "reader", "failover", "both", "lone")
 CLUSTERS = {"postgres": aurora.Clusters, "mariadb": mysql.MysqlClusters, "mysql": mysql.OwnMysqlClusters}
 
 
@@ -38,6 +38,8 @@ def measure_pair(args: argparse.Namespace, region: Any) -> None:
     side.fill()
     if "steady" in args.parts:
         side.steady()
+    if "single" in args.parts:
+        side.single()
     if "failover" in args.parts:
         side.failover()
     rds.delete("pair")
@@ -59,12 +61,19 @@ def measure_cluster(args: argparse.Namespace, region: Any, clusters: Any) -> Non
         with cluster.watching_reader(side, clusters):
             side.steady()
     cluster.size(side)
+    if "single" in args.parts:
+        side.single()
     if "bulk" in args.parts:
         side.steady_after_bulk()
     if "reader" in args.parts:
         cluster.new_reader(side, clusters)
     if "failover" in args.parts:
         side.failover()
+        clusters.wait_running(name, BACK_S)
+    if "both" in args.parts:
+        side.failover(
+            "writer and reader killed under load", [clusters.zone(reader) for reader in clusters.readers(name)]
+        )
         clusters.wait_running(name, BACK_S)
     if "readers" in args.parts:
         cluster.many_readers(side, clusters)
@@ -82,14 +91,21 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--engine", choices=CLUSTERS, default="postgres")
     parser.add_argument("--mb", type=int, default=750, help="of data")
-    parser.add_argument("--seconds", type=int, default=70, help="of a steady load: longer than a checkpoint")
+    parser.add_argument(
+        "--seconds", type=int, default=280, help="of a steady load: with its checkpoint, a cycle of 5 minutes"
+    )
     parser.add_argument("--sync-us", type=int, default=0, help="the least that a durable write takes; as root")
-    parser.add_argument("--parts", nargs="*", choices=(*USUAL, "readers", "copies", "repair", "drop"), default=USUAL)
+    parser.add_argument(
+        "--round-trip-us", type=int, default=0, help="between zones, over TLS; PostgreSQL only; as root"
+    )
+    parser.add_argument(
+        "--parts", nargs="*", choices=(*USUAL, "single", "readers", "copies", "repair", "drop"), default=USUAL
+    )
     parser.add_argument("--set", nargs="*", default=[], metavar="NAME=VALUE", help="parameters of the cluster")
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("told to end"))
     with (
-        slow_disk(args.sync_us) as wrapper,
+        slow_disk(args.sync_us, args.round_trip_us) as wrapper,
         closing(Region(wrapper=wrapper, below=OUTSIDE_TMP, standby_replace_after_ms=BACK_S * 1000)) as region,
     ):
         region.start()

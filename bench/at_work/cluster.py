@@ -114,14 +114,17 @@ def copies(side: Side, clusters: Any) -> None:
         )
         clusters.wait("clone", lambda found: found["Status"] == "available", "available", BACK_S)
 
-    def snapshot() -> None:
-        clusters.api.create_db_cluster_snapshot(DBClusterIdentifier=NAME, DBClusterSnapshotIdentifier="snapshot")
+    def snapshot(name: str) -> None:
+        clusters.api.create_db_cluster_snapshot(DBClusterIdentifier=NAME, DBClusterSnapshotIdentifier=name)
         waiter = clusters.api.get_waiter("db_cluster_snapshot_available")
-        waiter.wait(DBClusterSnapshotIdentifier="snapshot", WaiterConfig={"Delay": 1, "MaxAttempts": 3600})
+        waiter.wait(DBClusterSnapshotIdentifier=name, WaiterConfig={"Delay": 0.2, "MaxAttempts": 18_000})
 
     timed(side, "a clone", clone)
     clusters.delete("clone")
-    timed(side, "a snapshot", snapshot)
+    timed(side, "a snapshot", lambda: snapshot("first"))
+    side.load.run(2)
+    side.load.checkpoint()
+    timed(side, "another one, after 2 s of load", lambda: snapshot("second"))
 
 
 def many_readers(side: Side, clusters: Any) -> None:

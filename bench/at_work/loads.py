@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import tempfile
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ CLIENTS = 8
 
 class Pgbench:
     def __init__(self, database: Any, megabytes: int) -> None:
+        self.database = database
         self.scale = max(1, megabytes // 15)
         self.environment = os.environ | schema.client_environment(database)
 
@@ -23,10 +25,19 @@ class Pgbench:
     def drop(self) -> None:
         subprocess.run(["pgbench", "-iId"], env=self.environment, capture_output=True, check=True)
 
-    def run(self, seconds: int) -> tuple[float, float]:
+    def checkpoint(self) -> None:
+        subprocess.run(["psql", "-Xc", "checkpoint"], env=self.environment, capture_output=True, check=True)
+
+    def counters(self) -> Counter[str]:
+        """Of PostgreSQL 15 and 16."""
+        pages = "buffers_checkpoint + buffers_clean + buffers_backend"
+        (row,) = self.database.ask(f"select wal_write, wal_bytes::bigint, {pages} from pg_stat_wal, pg_stat_bgwriter")
+        return Counter(dict(zip(("log writes", "log bytes", "pages"), row, strict=True)))
+
+    def run(self, seconds: int, clients: int = CLIENTS) -> tuple[float, float]:
         """Transactions a second, and the p99 in milliseconds."""
         with tempfile.TemporaryDirectory() as folder:
-            command = ["pgbench", "-nl", "-Mprepared", f"-c{CLIENTS}", "-j2", f"-T{seconds}"]
+            command = ["pgbench", "-nl", "-Mprepared", f"-c{clients}", "-j2", f"-T{seconds}"]
             subprocess.run(command, env=self.environment, cwd=folder, capture_output=True, check=True)
             lines = (line for log in Path(folder).iterdir() for line in log.read_text().splitlines())
             times = sorted(int(line.split()[2]) for line in lines)
@@ -37,6 +48,7 @@ class Sysbench:
     TABLES, ROW_BYTES = 4, 240
 
     def __init__(self, database: Any, megabytes: int) -> None:
+        self.database = database
         given = database.parameters
         self.options = {f"mysql-{name}": given[name] for name in ("host", "port", "user", "password")}
         self.options |= {"mysql-db": given["database"], "percentile": 99}
@@ -48,9 +60,17 @@ class Sysbench:
     def drop(self) -> None:
         self.call("cleanup")
 
-    def run(self, seconds: int) -> tuple[float, float]:
+    def checkpoint(self) -> None:
+        """InnoDB has no cycles: it writes pages all the time."""
+
+    def counters(self) -> Counter[str]:
+        names = "'Innodb_log_writes', 'Innodb_os_log_written', 'Innodb_pages_written'"
+        rows = self.database.ask(f"show global status where variable_name in ({names})")
+        return Counter({name: int(value) for name, value in rows})
+
+    def run(self, seconds: int, clients: int = CLIENTS) -> tuple[float, float]:
         """Transactions a second, and the p99 in milliseconds."""
-        said = self.call("run", f"--threads={CLIENTS}", f"--time={seconds}")
+        said = self.call("run", f"--threads={clients}", f"--time={seconds}")
         ((done, p99),) = re.findall(r"transactions: +(\d+).*percentile: +([\d.]+)", said, re.DOTALL)
         return int(done) / seconds, float(p99)
 

@@ -10,9 +10,17 @@ QUIET_WITHIN_S, QUIET_FOR_S, QUIET_MB = 240, 4, 8
 PARTS = ("volume-mount", "node", "postgres", "walsender", "mariadbd", "mysqld")
 
 
-def written_mb(folder: Path) -> float:
+def disk_stat(folder: Path) -> list[int]:
     device = folder.stat().st_dev
-    return int(Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6]) * 512 / 1e6
+    return list(map(int, Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()))
+
+
+def written_mb(folder: Path) -> float:
+    return disk_stat(folder)[6] * 512 / 1e6
+
+
+def flushes(folder: Path) -> int:
+    return disk_stat(folder)[15]
 
 
 def kept_mb(*paths: Path) -> float:
@@ -33,29 +41,35 @@ def settle(folder: Path) -> None:
     raise SystemExit("the disk does not get quiet")
 
 
-def processes() -> list[tuple[str, list[str]]]:
-    """The part of Quorate that each process is, and the fields of its `stat` from the state on."""
+def stat_of(task: Path) -> tuple[str, list[str]]:
+    """The name of a process or thread, and the fields of its `stat` from the state on."""
+    name, _, fields = (task / "stat").read_text().partition("(")[2].rpartition(")")
+    return name, fields.split()
+
+
+def processes() -> list[tuple[str, Path, list[str]]]:
+    """The part of Quorate that each process is, its folder, and its `stat`."""
     found = []
     for process in Path("/proc").glob("[0-9]*"):
         try:
-            name, _, fields = (process / "stat").read_text().partition("(")[2].rpartition(")")
+            name, fields = stat_of(process)
             words = (process / "cmdline").read_text().split("\0")
         except (FileNotFoundError, ProcessLookupError):
             continue
         if "walsender" in words[0]:
             name = "walsender"
-        found += [(part, fields.split()) for part in PARTS if part in (name, *words[1:2])]
+        found += [(part, process, fields) for part in PARTS if part in (name, *words[1:2])]
     return found
 
 
 def processor_ms() -> Counter[str]:
     """Milliseconds so far, with those of children that have ended."""
     used: Counter[str] = Counter()
-    for part, fields in processes():
+    for part, _, fields in processes():
         used[part] += sum(map(int, fields[11:15])) * 1000 // os.sysconf("SC_CLK_TCK")
     return used
 
 
 def largest_mb(wanted: str) -> float:
     """The resident memory of the largest such process."""
-    return max(int(fields[21]) for part, fields in processes() if part == wanted) * os.sysconf("SC_PAGESIZE") / 1e6
+    return max(int(fields[21]) for part, _, fields in processes() if part == wanted) * os.sysconf("SC_PAGESIZE") / 1e6

@@ -4,7 +4,7 @@ import itertools
 import os
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
@@ -12,10 +12,12 @@ from typing import Any
 from harness import ledger  # type: ignore[import-not-found]
 
 from . import meter
+from .account import Account, busy_ms
 from .loads import Pgbench, Sysbench
 
 BACK_S = 400
 AFTER_BULK_S = 15
+SINGLE_S = 15
 
 
 @dataclass
@@ -48,23 +50,43 @@ class Side:
         self.note(f"8 clients, the {AFTER_BULK_S} s after a bulk load", f"{rate:.0f} tps; p99 {p99:.1f} ms")
 
     def steady(self, what: str = "8 clients") -> None:
-        written, used = meter.written_mb(self.region.folder), meter.processor_ms()
+        """A whole cycle. Its time includes the closing checkpoint, and the work that this leaves behind."""
+        self.load.checkpoint()
+        meter.settle(self.region.folder)
+        account, counted = Account(self.region.folder), self.load.counters()
         rate, p99 = self.load.run(self.seconds)
-        thousands = rate * self.seconds / 1e3
-        each_kb = (meter.written_mb(self.region.folder) - written) / thousands
-        self.note(f"{what}, {self.seconds} s", f"{rate:.0f} tps; p99 {p99:.1f} ms; {each_kb:.1f} kB to the disk each")
-        each = {part: round(ms / thousands) for part, ms in (meter.processor_ms() - used).items()}
-        self.note("a transaction's processor time, µs", str(each))
+        transactions, ended = rate * self.seconds, time.monotonic()
+        self.load.checkpoint()
+        closing_s, busy = time.monotonic() - ended, busy_ms()
+        meter.settle(self.region.folder)
+        closing_s += (busy_ms() - busy) / 1e3 / len(os.sched_getaffinity(0))
+        rate = transactions / (self.seconds + closing_s)
+        self.note(f"{what}, {self.seconds} s and {closing_s:.1f} s to close", f"{rate:.0f} tps; p99 {p99:.1f} ms")
+        counts = ", ".join(
+            f"{count / transactions:.2f} {name}" for name, count in (self.load.counters() - counted).items()
+        )
+        for name, figures in {"the engine": counts, **account.lines(transactions)}.items():
+            self.note(f"a transaction: {name}", figures)
 
-    def failover(self, what: str = "the writer's zone killed under load") -> None:
-        zone = self.writers_zone()
+    def single(self) -> None:
+        """Late in a cycle, when the pair logs few full pages."""
+        self.load.run(SINGLE_S)
+        rate, p99 = self.load.run(SINGLE_S, clients=1)
+        self.note(f"1 client, {SINGLE_S} s", f"{rate:.0f} tps; p99 {p99:.1f} ms")
+
+    def failover(self, what: str = "the writer's zone killed under load", also: Sequence[str] = ()) -> None:
+        zones = [*also, self.writers_zone()]
         with ledger.Ledger(self.database, writers=1, pause=0.02) as probe, ThreadPoolExecutor() as pool:
             running = pool.submit(self.load.run, 2 * self.seconds)
             time.sleep(self.seconds * 2 / 3)
             if running.done():
                 raise SystemExit(f"the load ended before the fault: {running.exception()}")
             killed = time.monotonic()
-            self.region.zone("kill", zone)
+            for zone in zones:
+                self.region.zone("kill", zone)
+            # A region needs two zones.
+            for zone in also:
+                self.region.zone("start", zone)
             probe.wait_for_more(3, within=BACK_S)
             if not isinstance(running.exception(), subprocess.CalledProcessError):
                 raise SystemExit("the fault did not reach the load")
@@ -74,5 +96,5 @@ class Side:
         silence = max(after - before for before, after in itertools.pairwise(moments))
         self.note(what, f"{silence:.2f} s; {rate:.0f} tps in the next 5 s; {len(verdict.lost)} rows lost")
         verdict.assert_clean()
-        self.region.zone("start", zone)
+        self.region.zone("start", zones[-1])
         self.region.run("wait", within=BACK_S)
