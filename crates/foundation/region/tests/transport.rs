@@ -369,3 +369,28 @@ async fn forward(to: SocketAddr, carried: Arc<AtomicUsize>) -> SocketAddr {
     });
     address
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lane_skips_a_late_answer_and_reports_a_refusal() {
+    let (release, released) = std::sync::mpsc::channel();
+    let (mut router, released) = (Router::default(), std::sync::Mutex::new(released));
+    router.on("block", move |who: Requester, (): ()| {
+        assert!(who.is_on_lane());
+        std::future::ready(Ok::<u64, _>(released.lock().unwrap().recv().unwrap()))
+    });
+    let (node, caller, address) = pair(router).await;
+    let mut lane = caller.open_lane(&node, address).await.unwrap();
+    let now = std::time::Instant::now();
+    lane.ask("block", &()).unwrap();
+    assert_eq!(lane.answer::<u64>(now).unwrap(), None);
+    release.send(7).unwrap();
+    lane.ask("double", &21_u64).unwrap();
+    assert_eq!(lane.answer(now + TIMEOUT).unwrap(), Some(42_u64));
+    lane.ask("fail", &()).unwrap();
+    assert_eq!(
+        lane.answer::<()>(now + TIMEOUT).unwrap_err().to_string(),
+        "no"
+    );
+    caller.set_muted(true);
+    lane.ask("double", &1_u64).unwrap_err();
+}

@@ -10,17 +10,20 @@ use bytes::Bytes;
 use rustls::pki_types::ServerName;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use quorate_base::{Boxed, NodeId};
 
 use super::duplex;
+use super::lane::{Connection, Lane};
 use super::link::{AskError, Connected, Link};
 use super::near;
 use super::peer::Peer;
 use super::server::NOT_COUNTED;
-use super::tls::client_config;
+use super::tls::{LANE_PROTOCOL, client_config};
 use crate::directory::KnownDirectory;
 use crate::identity::{Identity, IdentityError, node_name};
 
@@ -221,10 +224,52 @@ impl Caller {
         Box::pin(self.open_link(node, address))
     }
 
-    async fn open_link(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Connected> {
+    /// Opens a [`Lane`] to `node`.
+    ///
+    /// # Errors
+    /// When the node cannot be reached, or runs a release without lanes.
+    pub async fn open_lane(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Lane> {
+        let (directory, is_muted) = (self.directory.clone(), self.is_muted.clone());
+        let version = directory.version();
+        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, self.connect_lane(node, address));
+        let is_allowed =
+            move || !is_muted.load(Ordering::Relaxed) && directory.version() == version;
+        Ok(Lane::new(connecting.await??, is_allowed))
+    }
+
+    async fn connect_lane(
+        &self,
+        node: &NodeId,
+        address: SocketAddr,
+    ) -> std::io::Result<Connection> {
+        let address = self.directory.address(node).unwrap_or(address);
+        let mut config = rustls::ClientConfig::clone(self.tls.config());
+        config.alpn_protocols = vec![LANE_PROTOCOL.to_vec()];
+        let stream = self
+            .handshake(&Arc::new(config).into(), node, address)
+            .await?;
+        if is_near(&stream)? {
+            let near = async {
+                let way = self.call(node, address, near::LANE_METHOD, &(), CONNECT_TIMEOUT);
+                near::Way::connect(&way.await.map_err(std::io::Error::other)?).await
+            };
+            match near.await {
+                Ok(near) => return Connection::over_unix(near),
+                Err(error) => tracing::debug!(%error, "a lane stays with TLS"),
+            }
+        }
+        Connection::over_tls(stream.into_inner())
+    }
+
+    async fn handshake(
+        &self,
+        tls: &TlsConnector,
+        node: &NodeId,
+        address: SocketAddr,
+    ) -> std::io::Result<TlsStream<BufReader<TcpStream>>> {
         let name = ServerName::try_from(node_name(node)).map_err(std::io::Error::other)?;
         let stream = duplex::prepare(TcpStream::connect(address).await?)?;
-        let stream = self.tls.connect(name, stream).await?;
+        let stream = tls.connect(name, stream).await?;
         let certificates = stream.get_ref().1.peer_certificates();
         let counts = certificates
             .and_then(<[_]>::first)
@@ -232,9 +277,12 @@ impl Caller {
         if !counts {
             return Err(std::io::Error::other(REPLACED));
         }
-        let socket = stream.get_ref().0.get_ref();
-        let at = socket.peer_addr()?.ip();
-        let is_near = at.is_loopback() || at == socket.local_addr()?.ip();
+        Ok(stream)
+    }
+
+    async fn open_link(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Connected> {
+        let stream = self.handshake(&self.tls, node, address).await?;
+        let is_near = is_near(&stream)?;
         let (reader, writer) = tokio::io::split(stream);
         let connected = Link::over(reader, writer);
         let near = if is_near {
@@ -242,9 +290,13 @@ impl Caller {
         } else {
             None
         };
-        Ok(near.map_or(connected, |near| {
-            let (reader, writer) = near.into_split();
-            Link::over(reader, writer)
-        }))
+        Ok(near.unwrap_or(connected))
     }
+}
+
+/// Whether the other side may be on this host.
+fn is_near(stream: &TlsStream<BufReader<TcpStream>>) -> std::io::Result<bool> {
+    let socket = stream.get_ref().0.get_ref();
+    let at = socket.peer_addr()?.ip();
+    Ok(at.is_loopback() || at == socket.local_addr()?.ip())
 }

@@ -1,5 +1,5 @@
 //! Calls between the processes of a region: frames of many calls on one connection, over mutual TLS, or a Unix socket where
-//! both are on one host.
+//! both are on one host, or a pipe in memory where both are one process.
 //!
 //! A method has a name, its question and answer are postcard. Both sides prove with a certificate of the
 //! region's CA that they belong to it; without one a connection ends in the handshake.
@@ -10,6 +10,7 @@ mod answering;
 mod client;
 mod duplex;
 mod frame;
+mod lane;
 mod link;
 mod near;
 mod peer;
@@ -17,6 +18,7 @@ mod server;
 mod tls;
 
 pub use client::{CallError, Caller};
+pub use lane::Lane;
 pub use server::{Requester, Router, RpcServer};
 
 /// Largest question or answer. Raft snapshots go in smaller pieces.

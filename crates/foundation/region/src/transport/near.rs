@@ -4,28 +4,40 @@
 //! through that socket: nobody on the way could read or change them, and they cost half of the processors' time. The socket has a
 //! name in the kernel's network namespace and no file. So a process on another host, also one that came here through a forwarded
 //! port, does not find it, and stays with TLS; so does one whose other side is of an earlier version.
+//!
+//! A caller within the answering process, such as the gateway of `quorate host`, says the same word through a pipe in memory. Its
+//! calls need no system call.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
 use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
-use super::link::Link;
+use super::link::{Connected, Link};
 use super::server::Requester;
 
 /// What a caller asks to hear of the socket.
 pub(super) const METHOD: &str = "region/near";
+/// The same for a lane.
+pub(super) const LANE_METHOD: &str = "region/near-lane";
+/// Bytes that a pipe holds in each direction.
+const PIPE_BYTES: usize = 256 << 10;
 /// How long each side waits for the other's word.
 const WORD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Words that may wait to be said.
 const WORDS_MAX: usize = 1_024;
 
 type Word = [u8; 32];
+
+/// The doors of this process by name, with the queue from which each accepts pipes.
+static OWN_DOORS: Mutex<BTreeMap<Word, mpsc::UnboundedSender<DuplexStream>>> =
+    Mutex::new(BTreeMap::new());
 
 /// Where the socket is, what opens it, and how the caller knows that it is the right one.
 #[derive(Serialize, Deserialize)]
@@ -36,8 +48,27 @@ pub(super) struct Way {
 }
 
 impl Way {
-    fn path(&self) -> String {
-        path(&self.name)
+    pub(super) async fn connect(&self) -> io::Result<UnixStream> {
+        self.enter(UnixStream::connect(path(&self.name)).await?)
+            .await
+    }
+
+    /// A pipe to the door, if that is in this process.
+    fn pipe(&self) -> Option<DuplexStream> {
+        let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
+        let doors = OWN_DOORS.lock().expect("no holder panics");
+        doors.get(&self.name)?.send(theirs).ok().map(|()| ours)
+    }
+
+    async fn enter<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S) -> io::Result<S> {
+        stream.write_all(&self.opens).await?;
+        let mut answer = Word::default();
+        stream.read_exact(&mut answer).await?;
+        if answer == self.answer {
+            Ok(stream)
+        } else {
+            Err(io::Error::other("somebody else listens there"))
+        }
     }
 }
 
@@ -96,8 +127,20 @@ impl Door {
         Ok(self.listener.accept().await?.0)
     }
 
+    /// The pipes of callers within this process.
+    pub(super) fn pipes(&self) -> mpsc::UnboundedReceiver<DuplexStream> {
+        let (sender, pipes) = mpsc::unbounded_channel();
+        let mut doors = OWN_DOORS.lock().expect("no holder panics");
+        doors.retain(|_, door| !door.is_closed());
+        doors.insert(self.name, sender);
+        pipes
+    }
+
     /// Hears a caller's word, and answers; none for who does not know one.
-    pub(super) async fn admit(&self, stream: &mut UnixStream) -> Option<Requester> {
+    pub(super) async fn admit(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    ) -> Option<Requester> {
         let mut word = Word::default();
         timeout(WORD_TIMEOUT, stream.read_exact(&mut word))
             .await
@@ -114,22 +157,19 @@ impl Door {
 }
 
 /// Looks for the shorter way to who answers at the end of `link`; none where there is none.
-pub(super) async fn find(link: &Link) -> Option<UnixStream> {
+pub(super) async fn find(link: &Link) -> Option<Connected> {
     let found = timeout(WORD_TIMEOUT, async {
         let answer = link.ask(METHOD, &[]).await.map_err(io::Error::other)?;
         let way: Way = postcard::from_bytes(&answer).map_err(io::Error::other)?;
-        let mut stream = UnixStream::connect(way.path()).await?;
-        stream.write_all(&way.opens).await?;
-        let mut answer = Word::default();
-        stream.read_exact(&mut answer).await?;
-        if answer == way.answer {
-            Ok(stream)
-        } else {
-            Err(io::Error::other("somebody else listens there"))
+        if let Some(pipe) = way.pipe() {
+            let (reader, writer) = tokio::io::split(way.enter(pipe).await?);
+            return io::Result::Ok(Link::over(reader, writer));
         }
+        let (reader, writer) = way.connect().await?.into_split();
+        Ok(Link::over(reader, writer))
     });
     match found.await {
-        Ok(Ok(stream)) => Some(stream),
+        Ok(Ok(connected)) => Some(connected),
         Ok(Err(e)) => {
             tracing::debug!(error = %e, "no shorter way to a node");
             None

@@ -21,8 +21,9 @@ use quorate_base::{Boxed, NodeId, RegionName};
 
 use super::answering::Answering;
 use super::duplex;
+use super::lane::{self, Connection};
 use super::near::{self, Door};
-use super::tls::server_config;
+use super::tls::{LANE_PROTOCOL, server_config};
 use crate::directory::KnownDirectory;
 use crate::identity::{Identity, IdentityError, NEIGHBOUR_SUFFIX, node_name, peer_name};
 
@@ -37,6 +38,7 @@ pub(super) const NOT_COUNTED: &str = "this process's certificate does not count 
 pub struct Requester {
     certificate: Arc<CertificateDer<'static>>,
     neighbour: Option<RegionName>,
+    is_on_lane: bool,
 }
 
 impl Requester {
@@ -54,7 +56,21 @@ impl Requester {
         Requester {
             certificate: Arc::new(certificate),
             neighbour,
+            is_on_lane: false,
         }
+    }
+
+    fn on_lane(self) -> Requester {
+        Requester {
+            is_on_lane: true,
+            ..self
+        }
+    }
+
+    /// Whether the call came on a [`super::Lane`]. Its handler then has a thread to itself, and may block.
+    #[must_use]
+    pub fn is_on_lane(&self) -> bool {
+        self.is_on_lane
     }
 
     /// The other region that calls, if it is one.
@@ -191,6 +207,10 @@ impl RpcServer {
                 }
             };
             if let Some(door) = door.clone() {
+                let for_lanes = door.clone();
+                router.on(near::LANE_METHOD, move |requester: Requester, (): ()| {
+                    std::future::ready(for_lanes.expect(requester.on_lane()))
+                });
                 router.offer_to_neighbours(near::METHOD);
                 router.on(near::METHOD, move |requester, (): ()| {
                     std::future::ready(door.expect(requester))
@@ -229,12 +249,34 @@ async fn serve_near(door: Option<Door>, answers: Arc<Answers>) {
     let Some(door) = door else {
         return std::future::pending().await;
     };
+    tokio::join!(serve_sockets(&door, &answers), serve_pipes(&door, &answers));
+}
+
+async fn serve_pipes(door: &Door, answers: &Arc<Answers>) {
+    let mut pipes = door.pipes();
+    while let Some(mut pipe) = pipes.recv().await {
+        let (door, answers) = (door.clone(), answers.clone());
+        tokio::spawn(async move {
+            if let Some(requester) = door.admit(&mut pipe).await {
+                let (reader, writer) = tokio::io::split(pipe);
+                answers.give(reader, writer, requester, None).await;
+            }
+        });
+    }
+}
+
+async fn serve_sockets(door: &Door, answers: &Arc<Answers>) {
     loop {
         match door.accept().await {
             Ok(mut stream) => {
                 let (door, answers) = (door.clone(), answers.clone());
                 tokio::spawn(async move {
                     if let Some(requester) = door.admit(&mut stream).await {
+                        if requester.is_on_lane {
+                            return answers
+                                .give_on_lane(Connection::over_unix(stream), requester)
+                                .await;
+                        }
                         let (reader, writer) = stream.into_split();
                         answers.give(reader, writer, requester, None).await;
                     }
@@ -279,6 +321,10 @@ async fn serve_connection(
             "refused a certificate that is no process's of this region"
         );
     };
+    if stream.get_ref().1.alpn_protocol() == Some(LANE_PROTOCOL) {
+        let connection = Connection::over_tls(stream.into_inner());
+        return answers.give_on_lane(connection, requester.on_lane()).await;
+    }
     let (reader, writer) = tokio::io::split(stream);
     answers.give(reader, writer, requester, peer).await;
 }
@@ -290,6 +336,20 @@ struct Answers {
 }
 
 impl Answers {
+    /// As `give`. A caller that is refused learns why on its ordinary connection.
+    async fn give_on_lane(&self, connection: io::Result<Connection>, requester: Requester) {
+        let certificate = requester.certificate.clone();
+        if requester.neighbour.is_some() || !self.directory.accepts(&certificate) {
+            return;
+        }
+        let served =
+            async { lane::serve(connection?, Arc::downgrade(&self.router), requester).await };
+        tokio::select! {
+            () = self.directory.refuses(&certificate) => {}
+            ended = served => tracing::debug!(?ended, "a lane ended"),
+        }
+    }
+
     /// Answers the calls of one connection until it ends, or the caller's certificate does not count any more.
     async fn give(
         &self,

@@ -12,6 +12,9 @@ use crate::identity::{Identity, IdentityError};
 /// The protocol's name and version (ALPN): a process of another version is refused in the handshake.
 const PROTOCOL: &[u8] = b"quorate/1";
 
+/// The same for a lane. Releases without lanes refuse it.
+pub(super) const LANE_PROTOCOL: &[u8] = b"quorate-lane/1";
+
 fn tls_error(e: impl std::fmt::Display) -> IdentityError {
     IdentityError::Tls(e.to_string())
 }
@@ -51,7 +54,7 @@ pub(crate) fn server_config(identity: &Identity) -> Result<Arc<ServerConfig>, Id
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)
         .map_err(tls_error)?;
-    config.alpn_protocols = vec![PROTOCOL.to_vec()];
+    config.alpn_protocols = vec![PROTOCOL.to_vec(), LANE_PROTOCOL.to_vec()];
     Ok(Arc::new(config))
 }
 

@@ -1,0 +1,246 @@
+//! Lanes: blocking connections for calls whose latency counts.
+//!
+//! An ordinary call passes through the runtimes of both processes. On a lane the calling thread writes and reads the socket itself,
+//! and the other side has a thread for this connection alone. Frames, methods and certificates are the same.
+
+use std::io::{self, Cursor, Read, Write};
+use std::net::Shutdown;
+use std::ops::DerefMut;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use rustls::{ConnectionCommon, SideData, StreamOwned};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use socket2::Socket;
+use tokio::io::BufReader;
+use tokio::net::{TcpStream, UnixStream};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use super::MESSAGE_BYTES_MAX;
+use super::frame::{self, Frame, Kind};
+use super::server::{Requester, Router};
+
+/// A lane's messages fit into the socket's buffer, so a write that blocks means a peer that does not read.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(20);
+/// Ends the thread of a caller that vanished without closing its lane.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// A socket takes a timeout of zero for none at all.
+const READ_TIMEOUT_MIN: Duration = Duration::from_micros(1);
+const READ_BYTES: usize = 32 << 10;
+
+/// The calling side of a lane. It carries one call at a time, and all methods block.
+pub struct Lane {
+    connection: Connection,
+    call: u64,
+    is_allowed: Box<dyn Fn() -> bool + Send>,
+}
+
+impl Lane {
+    pub(super) fn new(
+        connection: Connection,
+        is_allowed: impl Fn() -> bool + Send + 'static,
+    ) -> Lane {
+        Lane {
+            connection,
+            call: 0,
+            is_allowed: Box::new(is_allowed),
+        }
+    }
+
+    /// Sends a question. A late answer to an earlier one will be skipped.
+    ///
+    /// # Errors
+    /// When the lane is broken. The question may have arrived.
+    pub fn ask(&mut self, method: &'static str, question: &impl Serialize) -> io::Result<()> {
+        if !(self.is_allowed)() {
+            return Err(io::Error::other(
+                "the caller is muted, or the directory has changed",
+            ));
+        }
+        let question = postcard::to_stdvec(question).expect("questions are plain data");
+        let (length, method) = frame::method_head(method);
+        self.call += 1;
+        self.connection
+            .send(self.call, Kind::Ask, &[&length, method, &question])
+    }
+
+    /// The answer to the last question, or `None` if it has not come by `deadline`.
+    ///
+    /// # Errors
+    /// When the lane is broken, or the other side refuses.
+    pub fn answer<A: DeserializeOwned>(&mut self, deadline: Instant) -> io::Result<Option<A>> {
+        loop {
+            let left = deadline.saturating_duration_since(Instant::now());
+            self.connection
+                .socket
+                .set_read_timeout(Some(left.max(READ_TIMEOUT_MIN)))?;
+            let frame = match self.connection.receive() {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(None),
+                received => received?,
+            };
+            if frame.call != self.call {
+                continue;
+            }
+            if frame.kind != Kind::Answer {
+                return Err(io::Error::other(String::from_utf8_lossy(&frame.body)));
+            }
+            return postcard::from_bytes(&frame.body)
+                .map(Some)
+                .map_err(io::Error::other);
+        }
+    }
+}
+
+/// Answers a lane's calls on a new thread. Dropping the future ends the thread.
+pub(super) async fn serve(
+    mut connection: Connection,
+    router: Weak<Router>,
+    requester: Requester,
+) -> io::Result<()> {
+    connection.socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    let _closing = Closing(connection.socket.clone());
+    let (runtime, (tell, ended)) = (Handle::current(), oneshot::channel());
+    std::thread::Builder::new()
+        .name(String::from("lane"))
+        .spawn(move || {
+            let _entered = runtime.enter();
+            // Nobody listens once the server has ended.
+            let _ = tell.send(answer_all(&mut connection, &router, &requester, &runtime));
+        })?;
+    ended.await.map_err(io::Error::other)?
+}
+
+fn answer_all(
+    connection: &mut Connection,
+    router: &Weak<Router>,
+    requester: &Requester,
+    runtime: &Handle,
+) -> io::Result<()> {
+    loop {
+        let frame = connection.receive()?;
+        if frame.kind != Kind::Ask {
+            return Err(io::Error::other("an answer where only questions come"));
+        }
+        let (method, question) = frame::split_question(frame.body).map_err(io::Error::other)?;
+        let handling = router
+            .upgrade()
+            .and_then(|router| router.handle(&method, requester.clone(), question));
+        match handling.map(|handling| runtime.block_on(handling)) {
+            Some(Ok(answer)) => connection.send(frame.call, Kind::Answer, &[&answer])?,
+            Some(Err(why)) => connection.send(frame.call, Kind::Refusal, &[why.as_bytes()])?,
+            None => connection.send(frame.call, Kind::Refusal, &[b"no method ", &method])?,
+        }
+    }
+}
+
+struct Closing(Arc<Socket>);
+
+impl Drop for Closing {
+    fn drop(&mut self) {
+        // It fails if the other side has closed already.
+        let _ = self.0.shutdown(Shutdown::Both);
+    }
+}
+
+/// Frames on a blocking socket.
+pub(super) struct Connection {
+    socket: Arc<Socket>,
+    stream: Box<dyn Stream>,
+    arrived: BytesMut,
+    buffer: Vec<u8>,
+}
+
+trait Stream: Read + Write + Send {}
+
+impl<S: Read + Write + Send> Stream for S {}
+
+impl Connection {
+    pub(super) fn over_unix(stream: UnixStream) -> io::Result<Connection> {
+        let wire = Wire::new(stream.into_std()?.into(), Vec::new())?;
+        Ok(Connection::new(wire.socket.clone(), wire))
+    }
+
+    pub(super) fn over_tls<Tls, Side>(
+        (stream, tls): (BufReader<TcpStream>, Tls),
+    ) -> io::Result<Connection>
+    where
+        Tls: DerefMut<Target = ConnectionCommon<Side>> + Send + 'static,
+        Side: SideData,
+    {
+        let read_ahead = stream.buffer().to_vec();
+        let wire = Wire::new(stream.into_inner().into_std()?.into(), read_ahead)?;
+        Ok(Connection::new(
+            wire.socket.clone(),
+            StreamOwned::new(tls, wire),
+        ))
+    }
+
+    fn new(socket: Arc<Socket>, stream: impl Stream + 'static) -> Connection {
+        Connection {
+            socket,
+            stream: Box::new(stream),
+            arrived: BytesMut::new(),
+            buffer: vec![0; READ_BYTES],
+        }
+    }
+
+    fn send(&mut self, call: u64, kind: Kind, parts: &[&[u8]]) -> io::Result<()> {
+        if parts.iter().any(|part| part.len() > MESSAGE_BYTES_MAX) {
+            return Err(io::Error::other("the message is too large"));
+        }
+        let mut bytes = BytesMut::new();
+        frame::put(&mut bytes, call, kind, parts);
+        self.stream.write_all(&bytes)?;
+        self.stream.flush()
+    }
+
+    fn receive(&mut self) -> io::Result<Frame> {
+        loop {
+            if let Some(frame) = frame::take(&mut self.arrived).map_err(io::Error::other)? {
+                return Ok(frame);
+            }
+            match self.stream.read(&mut self.buffer) {
+                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                Ok(read) => self.arrived.extend_from_slice(&self.buffer[..read]),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+/// A socket, after the bytes that the handshake has read beyond its end.
+struct Wire {
+    read_ahead: Cursor<Vec<u8>>,
+    socket: Arc<Socket>,
+}
+
+impl Wire {
+    fn new(socket: Socket, read_ahead: Vec<u8>) -> io::Result<Wire> {
+        socket.set_nonblocking(false)?;
+        socket.set_write_timeout(Some(WRITE_TIMEOUT))?;
+        Ok(Wire {
+            read_ahead: Cursor::new(read_ahead),
+            socket: Arc::new(socket),
+        })
+    }
+}
+
+impl Read for Wire {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        (&mut self.read_ahead).chain(&*self.socket).read(buffer)
+    }
+}
+
+impl Write for Wire {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.socket.send(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
