@@ -9,6 +9,12 @@ impl World {
     /// Breaks something when it is time to, and mends what was broken long enough.
     pub(crate) fn faults(&mut self, now_us: u64) {
         self.mend_cuts(now_us);
+        if let Some((_, last)) = self.power_cut.take_if(|(at_us, _)| *at_us <= now_us) {
+            self.stage.note("the power is cut");
+            for node in 0..self.nodes.len() {
+                self.crash(node, if node == last { 2_500_000 } else { 10_000 });
+            }
+        }
         if self.weather_until_us <= now_us && self.weather_until_us > 0 {
             self.weather_until_us = 0;
             self.stage.scene().weather = Weather::USUAL;
@@ -57,7 +63,7 @@ impl World {
         if self.rules.clocks_apart {
             return self.isolate(0, now_us + lasts_us);
         }
-        match self.rng.random_range(0..16) {
+        match self.rng.random_range(0..18) {
             0..=3 => self.crash(node, lasts_us),
             4..=6 => self.pause(node, now_us, lasts_us),
             7 | 8 => {
@@ -83,6 +89,7 @@ impl World {
                 self.nodes[node].disk.fail();
             }
             14 => self.flush(node),
+            15 | 16 => self.plan_power_cut(node, now_us),
             _ => {
                 self.stage.note("everything is killed");
                 for node in 0..self.nodes.len() {
@@ -91,6 +98,20 @@ impl World {
                 }
             }
         }
+    }
+
+    /// Until the power is cut, `node` syncs slowly and reaches one follower only, which then returns last. The others must have all
+    /// that was acknowledged.
+    fn plan_power_cut(&mut self, node: usize, now_us: u64) {
+        let at_us = now_us + self.rng.random_range(100_000..600_000);
+        let follower = (node + 1) % self.nodes.len();
+        for other in (0..self.nodes.len()).filter(|other| ![node, follower].contains(other)) {
+            self.cut(node, other, at_us);
+        }
+        self.nodes[node].disk.be_slow(true);
+        self.slow_until_us = at_us;
+        self.power_cut = Some((at_us, follower));
+        self.next_fault_us = self.next_fault_us.max(at_us + 2_500_000);
     }
 
     /// What a store has at this moment reaches its disk by itself.
@@ -141,6 +162,7 @@ impl World {
         self.weather_until_us = 0;
         self.slow_until_us = 0;
         self.cuts.clear();
+        self.power_cut = None;
         {
             let mut scene = self.stage.scene();
             scene.cut.clear();

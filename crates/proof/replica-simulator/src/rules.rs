@@ -5,6 +5,8 @@
 pub struct Rules {
     /// The log's disk says that a sync is done and has kept nothing.
     pub syncs_lie: bool,
+    /// A leader commits before its own sync has ended.
+    pub commits_early: bool,
     /// A store says that it is flushed and has kept nothing.
     pub flushes_lie: bool,
     /// Clocks differ in rate by more than the leases allow for: a lease outlasts the promises under it.

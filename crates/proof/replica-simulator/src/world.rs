@@ -124,6 +124,8 @@ pub(crate) struct World {
     pub(crate) next_fault_us: u64,
     pub(crate) weather_until_us: u64,
     pub(crate) slow_until_us: u64,
+    /// The time of the next power cut, and the node that returns last from it.
+    pub(crate) power_cut: Option<(u64, usize)>,
     folder: TempDir,
 }
 
@@ -179,6 +181,7 @@ impl World {
             next_fault_us: 2_000_000,
             weather_until_us: 0,
             slow_until_us: 0,
+            power_cut: None,
             folder,
         };
         for node in 0..world.nodes.len() {
@@ -213,6 +216,9 @@ impl World {
             keep_entries: 12,
             ..HostConfig::default()
         };
+        if self.rules.commits_early {
+            config.faults.commit_early();
+        }
         let folder = self.folder.path().join(format!("host-{index}"));
         simulate_clock(clock.base);
         let opened = Host::open_simulated(

@@ -21,6 +21,7 @@ fn rules(broken: &str) -> Rules {
     let is = |name| broken == name;
     Rules {
         syncs_lie: is("syncs_lie"),
+        commits_early: is("commits_early"),
         flushes_lie: is("flushes_lie"),
         clocks_apart: is("clocks_apart"),
         reads_without_permit: is("reads_without_permit"),
@@ -258,5 +259,13 @@ fn a_machine_that_leaves_a_command_out_is_caught() {
     caught(
         "commands_left_out",
         &["Unequal", "NotLinearizable", "Miscounted", "Lost"],
+    );
+}
+
+#[test]
+fn a_leader_that_commits_before_its_own_sync_is_caught() {
+    caught(
+        "commits_early",
+        &["Lost", "NotLinearizable", "Diverged", "Miscounted"],
     );
 }

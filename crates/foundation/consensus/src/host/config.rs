@@ -68,6 +68,12 @@ pub(crate) const BUNDLE_MESSAGES_MAX: usize = 256;
 pub(crate) const MESSAGES_WAITING_MAX: usize = 16_384;
 /// How long the notice of a commit waits when more is about to be written: appended entries carry it, too.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_millis(15);
+/// A group whose appends are closer together than this is busy.
+pub(crate) const BUSY_WITHIN: Duration = Duration::from_millis(5);
+/// How long the notice of a busy group waits for the next entries, when none are queued yet.
+pub(crate) const BUSY_NOTICE_DELAY: Duration = Duration::from_millis(4);
+/// How long a busy group's entries gather for a follower that the last commit did not need.
+pub(crate) const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(8);
 /// Pause until a notice that did not arrive goes again.
 pub(crate) const NOTICE_AGAIN_AFTER: Duration = Duration::from_millis(400);
 

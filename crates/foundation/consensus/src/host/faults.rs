@@ -12,6 +12,7 @@ use crate::types::VoterId;
 pub struct Faults {
     cut: Mutex<HashSet<VoterId>>,
     syncs_fail: AtomicBool,
+    commits_early: AtomicBool,
 }
 
 impl Faults {
@@ -28,6 +29,15 @@ impl Faults {
     /// Has the next sync of the log fail.
     pub fn fail_syncs(&self) {
         self.syncs_fail.store(true, Ordering::SeqCst);
+    }
+
+    /// Has a leader commit without waiting for its own sync. The simulator must catch that.
+    pub fn commit_early(&self) {
+        self.commits_early.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn commits_early(&self) -> bool {
+        self.commits_early.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_cut(&self, peer: VoterId) -> bool {

@@ -290,6 +290,7 @@ impl Host {
         let probe = Arc::new(Probe::default());
         let first_election = Arc::new(FirstElection::new(log.has_voted()));
         let network = Network {
+            log: log.clone(),
             first_election: first_election.clone(),
             hub: self.hub.clone(),
             group: id,

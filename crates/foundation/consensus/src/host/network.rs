@@ -13,7 +13,10 @@ use openraft::{AnyError, OptionalSend, Snapshot};
 
 use crate::first_election::FirstElection;
 use crate::host::cell::Probe;
-use crate::host::config::APPEND_TIMEOUT_MS;
+use crate::host::config::{
+    APPEND_TIMEOUT_MS, BUSY_NOTICE_DELAY, NOTICE_DELAY, SPARE_FOLLOWER_PAUSE,
+};
+use crate::host::log::GroupLog;
 use crate::host::messages::{Answer, Ask};
 use crate::host::post::{Hub, Post};
 use crate::host::send_snapshot::SnapshotSender;
@@ -35,6 +38,7 @@ const FIRST_VOTE_PAUSES_MS: [u64; 4] = [1, 2, 4, 8];
 pub(crate) struct Network {
     pub(crate) hub: Arc<Hub>,
     pub(crate) group: GroupId,
+    pub(crate) log: GroupLog,
     pub(crate) probe: Arc<Probe>,
     pub(crate) first_election: Arc<FirstElection>,
     pub(crate) snapshots: Arc<SnapshotSender>,
@@ -45,6 +49,7 @@ pub(crate) struct Peer {
     hub: Arc<Hub>,
     post: Arc<Post>,
     silence: Duration,
+    log: GroupLog,
     first_election: Arc<FirstElection>,
     group: GroupId,
     probe: Arc<Probe>,
@@ -59,6 +64,7 @@ impl RaftNetworkFactory<Types> for Network {
             hub: self.hub.clone(),
             post: self.hub.post(voter),
             silence: self.hub.silence,
+            log: self.log.clone(),
             group: self.group,
             probe: self.probe.clone(),
             first_election: self.first_election.clone(),
@@ -87,15 +93,27 @@ impl RaftNetwork<Types> for Peer {
         if tokio::time::timeout(SILENT_WAIT, reachable).await.is_err() {
             return Err(refused(format!("{} is silent", self.post.peer)));
         }
+        self.log
+            .synced(rpc.leader_commit)
+            .await
+            .map_err(|e| unreachable(&e))?;
         // Without entries it tells a commit, or that the leader is alive, which is the pulse's business.
         if rpc.entries.is_empty() && !self.probe.is_wanted() {
-            let cell = self.hub.registry.get(self.group);
-            let more_waits = cell.is_some_and(|cell| cell.more_waits());
-            self.post.notice(self.group, rpc, more_waits);
+            self.post.notice(self.group, rpc, self.notice_delay());
             return Ok(AppendResponse::Success);
         }
+        let last = rpc.entries.last().map(|entry| entry.log_id);
         match self.post.ask(self.group, Ask::Append(rpc)).await {
-            Ok(Answer::Append(answer)) => Ok(answer),
+            Ok(Answer::Append(answer)) => {
+                // openraft sends a follower nothing more until this returns.
+                if answer.is_success()
+                    && self.log.is_busy()
+                    && last.is_some_and(|last| self.log.is_committed(last))
+                {
+                    tokio::time::sleep(SPARE_FOLLOWER_PAUSE).await;
+                }
+                Ok(answer)
+            }
             Ok(Answer::Refused(why)) => Err(refused(why)),
             Ok(_) => Err(refused(String::from(
                 "the answer does not match the request",
@@ -148,6 +166,17 @@ impl RaftNetwork<Types> for Peer {
 }
 
 impl Peer {
+    fn notice_delay(&self) -> Duration {
+        let cell = self.hub.registry.get(self.group);
+        if cell.is_some_and(|cell| cell.more_waits()) {
+            NOTICE_DELAY
+        } else if self.log.is_busy() {
+            BUSY_NOTICE_DELAY
+        } else {
+            Duration::ZERO
+        }
+    }
+
     async fn ask_vote(&self, rpc: &VoteRequest) -> Result<VoteResponse, AskError> {
         let own_last = rpc.last_log_id;
         let mut answer = self.post.ask(self.group, Ask::Vote(rpc.clone())).await;

@@ -15,7 +15,7 @@ use quorate_region::transport::CallError;
 use crate::host::clock::Moment;
 use crate::host::config::{
     APPEND_BYTES_MAX, APPEND_TIMEOUT_MS, BUNDLE_MESSAGES_MAX, BUNDLES_IN_FLIGHT_MAX,
-    MESSAGES_WAITING_MAX, NOTICE_AGAIN_AFTER, NOTICE_DELAY,
+    MESSAGES_WAITING_MAX, NOTICE_AGAIN_AFTER,
 };
 use crate::host::faults::Faults;
 use crate::host::log::entries_size;
@@ -153,6 +153,8 @@ struct Queue {
     waiting: VecDeque<Outgoing>,
     notices: BTreeMap<GroupId, AppendRequest>,
     notices_due: bool,
+    /// Whether notices go even without other messages.
+    sends_notices: bool,
     /// Notices that did not arrive. They wait apart, or a lane would send them again at once, without end.
     unheard: BTreeMap<GroupId, AppendRequest>,
     lanes: usize,
@@ -241,17 +243,18 @@ impl Post {
             .unwrap_or_else(|_| Err(self.unreachable("the host is stopping")))
     }
 
-    /// Tells the peer what the group committed; the answer matters only when it is a refusal. `waits` says whether more
-    /// is about to be written: then the notice waits a little, since those entries tell it, too.
-    pub(crate) fn notice(self: &Arc<Self>, group: GroupId, append: AppendRequest, waits: bool) {
+    /// Tells the peer what the group committed; the answer matters only when it is a refusal. The notice waits for
+    /// `delay`, because entries that go meanwhile tell it, too.
+    pub(crate) fn notice(self: &Arc<Self>, group: GroupId, append: AppendRequest, delay: Duration) {
         let mut queue = self.queue();
         queue.notices.insert(group, append);
-        if !waits {
+        if delay.is_zero() {
+            queue.sends_notices = true;
             self.start_lane(&mut queue);
         } else if !queue.notices_due {
             queue.notices_due = true;
             drop(queue);
-            self.send_notices_after(NOTICE_DELAY);
+            self.send_notices_after(delay);
         }
     }
 
@@ -262,6 +265,7 @@ impl Post {
             let mut queue = post.queue();
             queue.notices_due = false;
             if !queue.notices.is_empty() {
+                queue.sends_notices = true;
                 post.start_lane(&mut queue);
             }
         });
@@ -403,6 +407,7 @@ impl Post {
             for (group, append) in std::mem::take(&mut queue.unheard) {
                 queue.notices.entry(group).or_insert(append);
             }
+            queue.sends_notices = true;
             post.start_lane(&mut queue);
         });
     }
@@ -455,6 +460,9 @@ fn take_bundle(queue: &mut Queue) -> Vec<Outgoing> {
         }
         taken.extend(queue.waiting.pop_front());
     }
+    if taken.is_empty() && !queue.sends_notices {
+        return taken;
+    }
     // The rest of the wait for company is spared when something goes anyway.
     while taken.len() < BUNDLE_MESSAGES_MAX
         && let Some((group, append)) = queue.notices.pop_first()
@@ -466,5 +474,6 @@ fn take_bundle(queue: &mut Queue) -> Vec<Outgoing> {
             bytes: 0,
         });
     }
+    queue.sends_notices &= !queue.notices.is_empty();
     taken
 }

@@ -23,11 +23,14 @@ async fn a_command_is_applied_everywhere_and_answered_once() {
     }
     let elsewhere = trio.group(0).propose(b"k=3".to_vec(), CALL).await;
     assert_eq!(elsewhere, Err(GroupError::NotLeader(Some(world.voter(1)))));
-    let progress = group.progress();
-    assert!(
-        progress.matched.values().all(|m| *m == progress.last),
-        "{progress:?}"
-    );
+    until(
+        "the leader knows that all followers have everything",
+        || {
+            let progress = group.progress();
+            progress.matched.values().all(|m| *m == progress.last)
+        },
+    )
+    .await;
     world.stop().await;
 }
 

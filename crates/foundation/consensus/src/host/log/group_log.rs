@@ -16,10 +16,11 @@ use tokio::sync::watch;
 
 use super::cache::{Cache, size};
 use super::codec::{DecodeError, Kind, decode, encode, entry_key, meta_key};
+use super::unsynced::Unsynced;
 use super::writer::{SharedLog, Write};
 use crate::host::blocking;
 use crate::host::clock::Moment;
-use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, VOTE_TIMEOUT_MS};
+use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BUSY_WITHIN, VOTE_TIMEOUT_MS};
 use crate::host::guard::Guard;
 use crate::host::types::{Entry, GroupId, LogId, SnapshotMeta, StorageError, Types, Vote};
 use crate::types::VoterId;
@@ -42,6 +43,9 @@ struct State {
     vote: Option<Vote>,
     purged: Option<LogId>,
     last: Option<LogId>,
+    unsynced: Unsynced,
+    committed: Option<LogId>,
+    is_busy: bool,
     appended_at: Moment,
     vote_settles_at: Moment,
 }
@@ -95,6 +99,9 @@ impl GroupLog {
                 vote,
                 purged,
                 last,
+                unsynced: Unsynced::default(),
+                committed: None,
+                is_busy: false,
                 appended_at: now,
                 vote_settles_at: now,
             })),
@@ -130,6 +137,27 @@ impl GroupLog {
     pub(crate) fn leads(&self) -> bool {
         let vote = self.vote();
         vote.committed && vote.leader_id.node_id == self.own
+    }
+
+    /// Waits until the entries up to `commit` are on this replica's disk.
+    pub(crate) async fn synced(&self, commit: Option<LogId>) -> io::Result<()> {
+        let durable = self.shared.durable();
+        let awaited =
+            commit.and_then(|commit| self.state().unsynced.awaited_by(commit.index, durable));
+        match awaited {
+            Some(number) if !self.shared.faults.commits_early() => self.shared.synced(number).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the last two appends came in quick succession, so that another one is likely.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.state().is_busy
+    }
+
+    /// Whether enough followers have answered for this entry.
+    pub(crate) fn is_committed(&self, entry: LogId) -> bool {
+        self.state().committed >= Some(entry)
     }
 
     /// Whether nothing was ever voted for or written.
@@ -393,6 +421,12 @@ impl RaftLogStorage<Types> for GroupLog {
         }))
     }
 
+    /// Stores nothing. openraft calls it before it applies entries.
+    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+        self.state().committed = committed;
+        self.synced(committed).await.map_err(|e| unwritable(&e))
+    }
+
     async fn append<I>(
         &mut self,
         entries: I,
@@ -408,6 +442,14 @@ impl RaftLogStorage<Types> for GroupLog {
                 payload.note_logged();
             }
         }
+        let is_command = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
+        let overlaps = self.leads() && entries.iter().all(is_command);
+        let callback = if overlaps {
+            callback.log_io_completed(Ok(()));
+            None
+        } else {
+            Some(callback)
+        };
         let cached = entries.clone();
         let state = &self.state;
         let durable = self.shared.durable();
@@ -415,10 +457,15 @@ impl RaftLogStorage<Types> for GroupLog {
             let mut state = state.lock().expect("no holder panics");
             for entry in cached {
                 state.last = Some(*entry.get_log_id());
+                if overlaps {
+                    state.unsynced.push(entry.log_id.index, number);
+                }
                 state.cache.push(number, entry);
             }
             state.cache.trim(durable);
-            state.appended_at = Moment::now();
+            let now = Moment::now();
+            state.is_busy = now.since(state.appended_at) < BUSY_WITHIN;
+            state.appended_at = now;
         };
         self.shared
             .append(self.group, entries, callback, numbered)

@@ -14,7 +14,8 @@
 //! ```
 //!
 //! Invariants
-//! - A vote or an append is answered after a sync that began after it was written.
+//! - A vote or an append is answered after a sync that began after it was written. Only a leader's own commands are
+//!   answered before, and their commit waits instead (`unsynced`).
 //! - What one group asked for is written in the order in which it asked.
 //! - After a write or a sync that failed nothing is answered any more: the host is poisoned.
 //! - Entries that are not written yet are readable from memory.
@@ -24,6 +25,7 @@ mod cache;
 mod codec;
 mod disk;
 mod group_log;
+mod unsynced;
 mod writer;
 
 pub use alone::leave_alone;

@@ -2,13 +2,13 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use openraft::storage::LogFlushed;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, oneshot, watch};
 
 use quorate_seal::Cipher;
 
@@ -23,8 +23,8 @@ const BATCH_CHANGES_MAX: usize = 4_096;
 
 /// One thing to be written. The group's number and the position in the queue make its order.
 pub(crate) enum Write {
-    /// Entries, and whom to tell.
-    Append(u64, Vec<Entry>, LogFlushed<Types>),
+    /// Entries, and whom to tell. A leader waits in [`SharedLog::synced`] instead.
+    Append(u64, Vec<Entry>, Option<LogFlushed<Types>>),
     /// Something about the group.
     Meta(Kind, Vec<u8>),
     /// Entries from one index to another, both included, are gone.
@@ -43,11 +43,12 @@ enum Message {
 /// The disk of a host's log, and the way to its writer.
 pub(crate) struct SharedLog {
     pub(crate) disk: Disk,
+    pub(super) faults: Arc<Faults>,
     queue: Sender<Message>,
     /// Wakes the writer of a simulated disk, which is a task.
     bell: Option<Arc<Notify>>,
     /// The number of the last append that is durable; appends are numbered in the order of the queue.
-    durable: Arc<AtomicU64>,
+    durable: watch::Sender<u64>,
     numbers: Mutex<u64>,
     poison: Arc<Poison>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -91,15 +92,16 @@ impl SharedLog {
         faults: Arc<Faults>,
     ) -> (SharedLog, Writer, Receiver<Message>) {
         let (queue, waiting) = channel();
-        let durable = Arc::new(AtomicU64::new(0));
+        let durable = watch::Sender::new(0);
         let writer = Writer {
             disk: disk.clone(),
             poison: poison.clone(),
-            faults,
+            faults: faults.clone(),
             durable: durable.clone(),
         };
         let log = SharedLog {
             disk,
+            faults,
             queue,
             bell: None,
             durable,
@@ -127,7 +129,7 @@ impl SharedLog {
         &self,
         group: GroupId,
         entries: Vec<Entry>,
-        done: LogFlushed<Types>,
+        done: Option<LogFlushed<Types>>,
         numbered: impl FnOnce(u64),
     ) -> io::Result<()> {
         let mut number = self.numbers.lock().expect("no holder panics");
@@ -151,7 +153,17 @@ impl SharedLog {
 
     /// The number of the last append that is durable.
     pub(crate) fn durable(&self) -> u64 {
-        self.durable.load(Ordering::Acquire)
+        *self.durable.borrow()
+    }
+
+    /// Waits until the append with this number is durable.
+    pub(crate) async fn synced(&self, number: u64) -> io::Result<()> {
+        let mut durable = self.durable.subscribe();
+        tokio::select! {
+            biased;
+            reached = durable.wait_for(|durable| *durable >= number) => reached.map(drop).map_err(io::Error::other),
+            why = self.poison.wait() => Err(io::Error::other(why)),
+        }
     }
 
     /// Writes what waits and ends the writer. Blocks.
@@ -170,7 +182,7 @@ struct Writer {
     disk: Disk,
     poison: Arc<Poison>,
     faults: Arc<Faults>,
-    durable: Arc<AtomicU64>,
+    durable: watch::Sender<u64>,
 }
 
 /// What to do once a batch is durable.
@@ -183,7 +195,7 @@ struct Answers {
 
 impl Answers {
     fn are_awaited(&self) -> bool {
-        !self.appends.is_empty() || !self.barriers.is_empty()
+        self.number > 0 || !self.barriers.is_empty()
     }
 }
 
@@ -252,7 +264,7 @@ impl Writer {
                     self.disk
                         .insert(batch, Space::Entries, &key, encode(&entry));
                 }
-                answers.appends.push(done);
+                answers.appends.extend(done);
                 answers.number = number;
             }
             Write::Meta(kind, value) => {
@@ -297,7 +309,7 @@ impl Writer {
             return;
         }
         if answers.number > 0 {
-            self.durable.store(answers.number, Ordering::Release);
+            self.durable.send_replace(answers.number);
         }
         for append in answers.appends {
             append.log_io_completed(Ok(()));
