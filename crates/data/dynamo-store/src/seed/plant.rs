@@ -12,6 +12,9 @@ use crate::seed::{SeedPart, Totals, check_room};
 use crate::spec::{PartitionId, PartitionSpec};
 use crate::store::Store;
 
+/// A seed's file is synced this often. The log's syncs queue behind a larger one, and clients with them.
+const SYNC_EVERY_BYTES: usize = 2 << 20;
+
 impl Store {
     /// Makes a partition with the rows of a seed, whole and synced or not at all. Like the right half of a split it has no mark,
     /// and a generation above 0. A seed has no rows about expiry: `SetIndexes` makes them. Blocks.
@@ -77,7 +80,7 @@ impl Inner {
         mut write: impl FnMut(&[u8], &[u8]) -> fjall::Result<()>,
     ) -> Result<Totals, StoreError> {
         let bounds = range_rows::bounds(spec, spec.range);
-        let (mut last, mut rows) = (Vec::new(), 0);
+        let (mut last, mut rows, mut unsynced_bytes) = (Vec::new(), 0, 0);
         for part in parts {
             check_room(self.shared.rows.raw().path())?;
             for (key, value) in part.rows {
@@ -86,7 +89,12 @@ impl Inner {
                     return Err(StoreError::Damaged("seed's row"));
                 }
                 write(&key.0, &value.0)?;
+                unsynced_bytes += key.0.len() + value.0.len();
                 (last, rows) = (key.0, rows + 1);
+            }
+            if unsynced_bytes >= SYNC_EVERY_BYTES {
+                self.shared.sync_new_files()?;
+                unsynced_bytes = 0;
             }
             match part.totals {
                 Some(totals) if totals.rows == rows => return Ok(totals),
@@ -102,6 +110,11 @@ impl Shared {
     /// To take new files, the database stops all writes of the node while it flushes its memory and syncs the last file. Doing
     /// both before leaves little to wait for.
     fn sync_ahead(&self) -> Result<(), StoreError> {
+        self.sync_new_files()?;
+        Ok(self.rows.raw().rotate_memtable_and_wait()?)
+    }
+
+    fn sync_new_files(&self) -> io::Result<()> {
         let taken = fjall::AbstractTree::current_version(&self.rows.raw().tree);
         for entry in std::fs::read_dir(self.rows.raw().path().join("tables"))? {
             let path = entry?.path();
@@ -109,7 +122,7 @@ impl Shared {
                 sync_if_there(&path)?;
             }
         }
-        Ok(self.rows.raw().rotate_memtable_and_wait()?)
+        Ok(())
     }
 }
 
