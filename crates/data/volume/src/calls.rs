@@ -28,6 +28,8 @@ pub(crate) const PULL: &str = "volume/pull";
 pub(crate) const COPY: &str = "volume/copy";
 /// Says which pages there are: `ListFrom` to `PagesListed`.
 pub(crate) const LIST: &str = "volume/list";
+/// Also says which of them changed after an LSN: `(ListFrom, Lsn)` to `ChangesListed`. Older releases refuse it.
+pub(crate) const LIST_CHANGES: &str = "volume/list-changes";
 /// Keeps page versions for a view: `HoldAt` to nothing.
 pub(crate) const HOLD: &str = "volume/hold";
 /// What a segment is like: `SegmentId` to `SegmentStatus`.
@@ -44,6 +46,16 @@ pub(crate) struct AppendTo {
     pub(crate) group: GroupIndex,
     pub(crate) copies: Vec<u32>,
     pub(crate) append: Append,
+}
+
+impl AppendTo {
+    /// The records' payload, counted once for each copy.
+    pub(crate) fn payload_bytes(&self) -> u64 {
+        let records = self.append.records.iter();
+        records
+            .map(|record| (record.change.payload_bytes() * self.copies.len()) as u64)
+            .sum()
+    }
 }
 
 /// What a sealed segment has.
@@ -102,6 +114,9 @@ pub struct ListedPages {
 
 /// A segment's pages.
 pub(crate) type PagesListed = Result<ListedPages, SegmentError>;
+
+/// A segment's pages, and the runs of those among them that may have changed.
+pub(crate) type ChangesListed = Result<(ListedPages, Vec<(PageId, u64)>), SegmentError>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct PullFrom {

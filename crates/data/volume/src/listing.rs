@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::calls::{LIST, ListFrom, ListedPages, PagesListed};
+use crate::calls::{ChangesListed, LIST, LIST_CHANGES, ListFrom, ListedPages, PagesListed};
 use crate::pages::PagesError;
-use crate::protocol::{GroupIndex, PageId};
+use crate::protocol::{GroupIndex, Lsn, PageId};
 use crate::reading::{ReadPoint, Reading};
 
 /// Longest wait for one segment's answer.
@@ -45,6 +45,33 @@ impl Reading {
                 self.avoid(group, copy);
             }
             tokio::time::sleep(TRY_AGAIN).await;
+        }
+        Err(PagesError::Unavailable(why))
+    }
+
+    /// As `list`, with the runs that may have changed after `since`. Each segment is asked once: the caller can do without.
+    pub(crate) async fn list_changes(
+        &self,
+        group: GroupIndex,
+        from: PageId,
+        since: Lsn,
+        at: Lsn,
+    ) -> Result<(ListedPages, Vec<(PageId, u64)>), PagesError> {
+        let mut why = String::from("the group has no segments");
+        for (segment, place) in self.in_order(group, &|_| true) {
+            let question = (ListFrom { segment, from, at }, since);
+            let call = self.caller.call(
+                &place.node,
+                place.address,
+                LIST_CHANGES,
+                &question,
+                CALL_TIMEOUT,
+            );
+            why = match call.await {
+                Ok(ChangesListed::Ok(listed)) => return Ok(listed),
+                Ok(ChangesListed::Err(e)) => e.to_string(),
+                Err(e) => e.to_string(),
+            };
         }
         Err(PagesError::Unavailable(why))
     }

@@ -19,6 +19,7 @@ use crate::ahead::ReadAhead;
 use crate::cache::PageCache;
 use crate::calls::{Keeps, ListedPages};
 use crate::finder::Finder;
+use crate::image::PageRuns;
 use crate::layout::Layout;
 use crate::pages::{PageWrite, Pages, PagesError, Point};
 use crate::protocol::{Complete, GroupIndex, Lsn, PageId};
@@ -224,6 +225,23 @@ impl View {
         };
         let point = ReadPoint { at: self.at, need };
         self.runtime.block_on(self.reading.list(group, from, point))
+    }
+
+    /// All pages that may be something else than zeros, and those among them that may have changed after `since`. Blocks.
+    pub(crate) fn list_changes(&self, since: Lsn) -> Result<(PageRuns, PageRuns), PagesError> {
+        let (mut all, mut changed) = (PageRuns::default(), PageRuns::default());
+        for (group, tail) in &self.tails {
+            let mut next = Some(PageId(0));
+            while let Some(from) = next {
+                let (listed, runs) = self
+                    .runtime
+                    .block_on(self.reading.list_changes(*group, from, since, *tail))?;
+                all.0.extend(listed.runs);
+                changed.0.extend(runs);
+                next = listed.next;
+            }
+        }
+        Ok((all, changed))
     }
 
     /// What is read.

@@ -19,6 +19,7 @@ impl SegmentHost {
     pub(super) fn append(
         self: Arc<Self>,
         to: AppendTo,
+        may_block: bool,
     ) -> impl Future<Output = Result<Vec<Reached>, String>> + Send + 'static {
         let segment = |copy: &u32| SegmentId {
             volume: to.volume.clone(),
@@ -26,7 +27,12 @@ impl SegmentHost {
             copy: *copy,
         };
         let segments = to.copies.iter().map(segment);
+        let gathering = self.store.gather();
         let taken: Vec<_> = segments.map(|segment| self.take(&segment, &to)).collect();
+        if may_block {
+            gathering.write_here();
+        }
+        drop(gathering);
         let host = self;
         async move {
             let handed = taken.iter().flatten().map(|(_, handed)| *handed).max();

@@ -2,20 +2,28 @@
 
 use std::sync::Arc;
 
-use crate::calls::{ListFrom, ListedPages, PagesListed, SegmentError};
+use crate::calls::{ChangesListed, ListFrom, ListedPages, PagesListed, SegmentError};
 use crate::host::cell::disk;
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::PageId;
+use crate::protocol::{Lsn, PageId};
 
 /// Pages of one answer. They travel as runs.
 const PAGES_MAX: usize = 64 << 10;
 
 impl SegmentHost {
     pub(super) async fn list(self: Arc<Self>, from: ListFrom) -> Result<PagesListed, String> {
-        Ok(self.listed(from).await)
+        Ok(self.listed(from, None).await.map(|(listed, _)| listed))
     }
 
-    async fn listed(&self, from: ListFrom) -> PagesListed {
+    pub(super) async fn list_changes(
+        self: Arc<Self>,
+        from: ListFrom,
+        since: Lsn,
+    ) -> Result<ChangesListed, String> {
+        Ok(self.listed(from, Some(since)).await)
+    }
+
+    async fn listed(&self, from: ListFrom, since: Option<Lsn>) -> ChangesListed {
         let cell = self.keeper(&from.segment)?;
         {
             let mut state = cell.lock();
@@ -26,12 +34,20 @@ impl SegmentHost {
         }
         let store = self.store.clone();
         let listing = tokio::task::spawn_blocking(move || {
-            store.list_pages(&cell.id, from.from, from.at, PAGES_MAX)
+            let (pages, next) = store.list_pages(&cell.id, from.from, from.at, PAGES_MAX)?;
+            let mut changed = Vec::new();
+            if let Some(since) = since {
+                for page in &pages {
+                    if store.may_have_changed(&cell.id, *page, since, from.at)? {
+                        changed.push(*page);
+                    }
+                }
+            }
+            let runs = runs_of(&pages);
+            Ok((ListedPages { runs, next }, runs_of(&changed)))
         });
         let listed = listing.await.expect("listing pages does not panic");
-        let (pages, next) = listed.map_err(|e| disk(&e))?;
-        let runs = runs_of(&pages);
-        Ok(ListedPages { runs, next })
+        listed.map_err(|e| disk(&e))
     }
 }
 

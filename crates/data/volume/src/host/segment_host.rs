@@ -12,9 +12,9 @@ use quorate_base::NodeId;
 use quorate_region::transport::{Caller, Requester, Router};
 
 use crate::calls::{
-    ADOPT, APPEND, AdoptBy, AppendTo, COPY, CopyFrom, HOLD, HoldAt, IS_UNVERIFIED, LIST, ListFrom,
-    PULL, PullFrom, READ, ReadFrom, SEAL, STATUS, SURVEY, SealOf, SegmentError, SegmentStatus,
-    SurveyOf, TAIL, TIMES, TailAt, TimesAbove,
+    ADOPT, APPEND, AdoptBy, AppendTo, COPY, CopyFrom, HOLD, HoldAt, IS_UNVERIFIED, LIST,
+    LIST_CHANGES, ListFrom, PULL, PullFrom, READ, ReadFrom, SEAL, STATUS, SURVEY, SealOf,
+    SegmentError, SegmentStatus, SurveyOf, TAIL, TIMES, TailAt, TimesAbove,
 };
 use crate::host::cell::{Cell, disk};
 use crate::host::holds::Holds;
@@ -79,8 +79,8 @@ impl SegmentHost {
     /// Answers the calls of writers, readers and peers.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         let host = self.clone();
-        router.on(APPEND, move |_: Requester, to: AppendTo| {
-            host.clone().append(to)
+        router.on(APPEND, move |from: Requester, to: AppendTo| {
+            host.clone().append(to, from.is_on_lane())
         });
         let host = self.clone();
         router.on(SEAL, move |_: Requester, of: SealOf| host.clone().seal(of));
@@ -106,6 +106,10 @@ impl SegmentHost {
         let host = self.clone();
         router.on(LIST, move |_: Requester, from: ListFrom| {
             host.clone().list(from)
+        });
+        let host = self.clone();
+        router.on(LIST_CHANGES, move |_: Requester, (from, since)| {
+            host.clone().list_changes(from, since)
         });
         let host = self.clone();
         router.on(PULL, move |_: Requester, from: PullFrom| {

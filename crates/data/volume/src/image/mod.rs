@@ -9,9 +9,11 @@
 //! Owns the format of the files. Must not know where they are kept, nor what the pages mean.
 
 mod part;
+mod runs;
 mod sink;
 mod source;
 
 pub use part::{PartError, PartReader, PartWriter};
+pub use runs::PageRuns;
 pub use sink::PageSink;
 pub use source::PageSource;

@@ -6,14 +6,14 @@
 //! [2^64-1] [0] [pages 8] [xxh3 8]      the end: how many there are, and the sum over all before it
 //! ```
 //!
-//! Numbers are little-endian. A page that is not there is all zeros.
+//! Numbers are little-endian. A page that is not there stays as earlier files left it, or else is all zeros.
 
 use std::io::{self, Read, Write};
 
 use bytes::{Bytes, BytesMut};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::protocol::PageId;
+use crate::protocol::{PageId, without_zeros};
 
 const MAGIC: &[u8; 8] = b"QRTPAGES";
 const VERSION: u32 = 1;
@@ -68,16 +68,12 @@ impl<W: Write> PartWriter<W> {
         Ok(self.out.write_all(bytes)?)
     }
 
-    /// Adds a page; a page of zeros adds nothing. Pages come in ascending order.
+    /// Adds a page. Pages come in ascending order.
     ///
     /// # Errors
     /// When the file cannot be written.
     pub fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), PartError> {
-        let end = bytes.iter().rposition(|byte| *byte != 0);
-        let Some(end) = end else {
-            return Ok(());
-        };
-        let content = &bytes[..=end];
+        let content = without_zeros(bytes);
         let length = u32::try_from(content.len()).expect("pages are small");
         self.add(&page.0.to_le_bytes())?;
         self.add(&length.to_le_bytes())?;
@@ -215,7 +211,7 @@ mod tests {
         part.put(PageId(3), &[1, 2, 0, 0, 0, 0, 0, 0]).unwrap();
         part.put(PageId(4), &[0; 8]).unwrap();
         part.put(PageId(700), &[9; 8]).unwrap();
-        assert_eq!(part.pages(), 2);
+        assert_eq!(part.pages(), 3);
         part.finish().unwrap()
     }
 
@@ -229,9 +225,10 @@ mod tests {
     }
 
     #[test]
-    fn pages_are_read_as_they_were_written_without_those_that_are_zeros() {
+    fn pages_are_read_as_they_were_written() {
         let pages = read(&written()).unwrap();
-        let wanted: [(u64, &[u8]); 2] = [(3, &[1, 2, 0, 0, 0, 0, 0, 0]), (700, &[9; 8])];
+        let wanted: [(u64, &[u8]); 3] =
+            [(3, &[1, 2, 0, 0, 0, 0, 0, 0]), (4, &[0; 8]), (700, &[9; 8])];
         assert_eq!(pages, wanted.map(|(page, b)| (page, Bytes::from_static(b))));
     }
 

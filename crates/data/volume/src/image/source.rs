@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::image::PageRuns;
 use crate::pages::{Pages, PagesError};
-use crate::protocol::PageId;
+use crate::protocol::{Lsn, PageId};
 use crate::view::View;
 
 /// Pages that are read at once.
@@ -18,6 +19,9 @@ pub struct PageSource {
     runs: Vec<(PageId, u64)>,
     pages: u64,
     pages_read: u64,
+    listed: PageRuns,
+    /// Whether its pages replace those of an earlier copy, so that zeros count too.
+    is_incremental: bool,
 }
 
 impl PageSource {
@@ -38,14 +42,51 @@ impl PageSource {
                 }
             }
         }
+        Ok(PageSource::of_runs(
+            view,
+            runs.clone(),
+            PageRuns(runs),
+            false,
+        ))
+    }
+
+    /// Only the pages that may differ from an earlier copy of the same volume, which was as of `since` and had `listed`.
+    ///
+    /// # Errors
+    /// When no segment of a group tells its changes.
+    pub fn changed(
+        view: Arc<View>,
+        since: Lsn,
+        listed: &PageRuns,
+    ) -> Result<PageSource, PagesError> {
+        let (all, PageRuns(mut runs)) = view.list_changes(since)?;
+        runs.extend(listed.without(&all));
+        runs.sort_unstable();
+        Ok(PageSource::of_runs(view, runs, all, true))
+    }
+
+    fn of_runs(
+        view: Arc<View>,
+        mut runs: Vec<(PageId, u64)>,
+        listed: PageRuns,
+        is_incremental: bool,
+    ) -> PageSource {
         let pages = runs.iter().map(|(_, count)| count).sum();
         runs.reverse();
-        Ok(PageSource {
+        PageSource {
             view,
             runs,
             pages,
             pages_read: 0,
-        })
+            listed,
+            is_incremental,
+        }
+    }
+
+    /// All pages of the view that may be something else than zeros.
+    #[must_use]
+    pub fn listed(&self) -> &PageRuns {
+        &self.listed
     }
 
     /// How many pages were found at the beginning; some may turn out to be zeros.
@@ -73,7 +114,7 @@ impl PageSource {
         self.runs = runs.collect();
     }
 
-    /// The next pages, ascending, whole, those of zeros left out; none at the end.
+    /// The next pages, ascending, whole, or none at the end. A full copy leaves out those of zeros.
     ///
     /// # Errors
     /// When they cannot be read.
@@ -96,7 +137,8 @@ impl PageSource {
         let read = self.view.read_many(&wanted)?;
         self.pages_read += wanted.len() as u64;
         let pages = wanted.into_iter().zip(read);
-        let pages = pages.filter(|(_, bytes)| bytes.iter().any(|byte| *byte != 0));
+        let pages =
+            pages.filter(|(_, bytes)| self.is_incremental || bytes.iter().any(|byte| *byte != 0));
         Ok(Some(pages.collect()))
     }
 }

@@ -9,7 +9,7 @@ use super::codec::{Kind, put_create, put_discard, put_sealed_record};
 use super::entry::{Entry, Position};
 use super::error::StoreError;
 use super::layers::Layers;
-use super::log::Queue;
+use super::log::{Gathering, Queue};
 use super::options::QUEUE_BYTES_MAX;
 use super::segment::{Index, Segment, Slot};
 use super::segment_store::{Registry, SegmentStore};
@@ -39,8 +39,15 @@ impl SegmentStore {
         for entry in entries {
             self.take(&mut queue, entry);
         }
-        log.ring();
+        if queue.gatherings == 0 {
+            log.ring();
+        }
         Ok(queue.end())
+    }
+
+    /// Has the next appends share a batch.
+    pub(crate) fn gather(&self) -> Gathering<'_> {
+        self.log().gather()
     }
 
     fn take(&self, queue: &mut Queue, entry: Entry) {

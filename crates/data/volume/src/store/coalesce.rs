@@ -1,6 +1,6 @@
 //! Applying records to pages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -13,11 +13,12 @@ use super::page_store::{Batch, Meta, SupersededKey, with_zeros};
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
 
-/// Records that are applied with one batch of the database, at most; and bytes of their frames.
-const CHUNK_RECORDS_MAX: usize = 1_024;
+/// Pages that one batch of the database changes, at most; and bytes of their records' frames. Pages count, and not records,
+/// because each batch ends with a sync, and many commits change the same page of the engine's log.
+const CHUNK_PAGES_MAX: usize = 1_024;
 const CHUNK_BYTES_MAX: usize = 4 << 20;
 /// While commits go first a batch is smaller, because it cannot rest.
-const YIELDING_RECORDS_MAX: usize = 128;
+const YIELDING_PAGES_MAX: usize = 128;
 
 /// Old versions that are removed with one batch, at most.
 const REMOVED_ROWS_MAX: usize = 128;
@@ -85,12 +86,12 @@ impl SegmentStore {
         kept: &Kept,
         pace: &mut Pace<'_>,
     ) -> Result<bool, StoreError> {
-        let records_max = if pace.yields() {
-            YIELDING_RECORDS_MAX
+        let pages_max = if pace.yields() {
+            YIELDING_PAGES_MAX
         } else {
-            CHUNK_RECORDS_MAX
+            CHUNK_PAGES_MAX
         };
-        let slots = chunk_of(segment, target, records_max);
+        let slots = chunk_of(segment, target, pages_max);
         let Some(last) = slots.last().map(|slot| slot.header.lsn) else {
             return Ok(false);
         };
@@ -285,14 +286,15 @@ fn result_of(
 }
 
 /// The next records to be applied.
-fn chunk_of(segment: &Segment, target: Lsn, records_max: usize) -> Vec<Slot> {
+fn chunk_of(segment: &Segment, target: Lsn, pages_max: usize) -> Vec<Slot> {
     let index = segment.index();
-    let mut bytes = 0;
+    let (mut bytes, mut pages) = (0, HashSet::new());
     let coalesced_to = index.coalesced_to;
     let next = index.above(coalesced_to).take_while(|slot| {
-        let fits = bytes < CHUNK_BYTES_MAX;
+        pages.insert(slot.page);
+        let fits = bytes < CHUNK_BYTES_MAX && pages.len() <= pages_max;
         bytes += slot.len as usize;
         fits && slot.header.lsn <= target
     });
-    next.take(records_max).cloned().collect()
+    next.cloned().collect()
 }

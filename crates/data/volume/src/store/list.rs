@@ -30,6 +30,37 @@ impl SegmentStore {
         self.attempt(|| self.try_list(&segment, from, at, pages_max))
     }
 
+    /// Whether a page as of `at` may differ from what it was at `since`, which need not be readable any more. Blocks on disks.
+    ///
+    /// # Errors
+    /// As [`SegmentStore::list_pages`].
+    pub fn may_have_changed(
+        &self,
+        segment: &SegmentId,
+        page: PageId,
+        since: Lsn,
+        at: Lsn,
+    ) -> Result<bool, StoreError> {
+        let segment = self.segment(segment)?;
+        self.attempt(|| {
+            // In this order: what leaves the index is in the page store before.
+            let waiting = segment
+                .index()
+                .of_page(page, at)
+                .last()
+                .map(|slot| slot.header.lsn);
+            let layers = segment.layers();
+            let stored = self
+                .log()
+                .progress
+                .sound(self.inner.pages.newest_in(&layers, page, at))?;
+            check_age(&segment, at)?;
+            // A page that became zeros leaves no trace of when it did.
+            let last = waiting.max(stored.map(|stored| stored.version.lsn));
+            Ok(is_unmoved(&segment, &layers).then(|| last.is_none_or(|last| last > since)))
+        })
+    }
+
     /// None when pages were moved meanwhile.
     fn try_list(
         &self,

@@ -1,7 +1,8 @@
-//! What waits to be written, and the one thread that writes and syncs it.
+//! What waits to be written, and its writer.
 //!
 //! Appends put their frames into a buffer, in the order of the calls. The thread takes the whole buffer as one batch,
-//! writes it, syncs once, and tells who waits; what arrives meanwhile is the next batch.
+//! writes it, syncs once, and tells who waits; what arrives meanwhile is the next batch. A commit on a lane does the same on its
+//! own thread if the writer is idle, and so saves two wake-ups.
 
 use std::fs::File;
 use std::io;
@@ -35,6 +36,8 @@ pub(super) struct Queue {
     /// The next segment's number.
     pub(super) next_number: u32,
     stopping: bool,
+    /// How many [`Gathering`]s exist.
+    pub(super) gatherings: usize,
 }
 
 impl Queue {
@@ -69,6 +72,8 @@ impl Queue {
 pub(super) struct Log {
     queue: Mutex<Queue>,
     bell: Condvar,
+    /// Locked before the queue.
+    writer: Mutex<Writer>,
     pub(super) progress: Progress,
     pub(super) files: LogFiles,
     pub(super) cache: RecordCache,
@@ -99,23 +104,25 @@ impl RunningLog {
                 base: tail.end,
                 next_number: tail.next_number,
                 stopping: false,
+                gatherings: 0,
             }),
             bell: Condvar::new(),
+            writer: Mutex::new(Writer {
+                batch: Vec::new(),
+                zeroed_to: offset(tail.start, tail.end),
+                file: tail.file,
+                start: tail.start,
+            }),
             progress: Progress::new(tail.end),
             files,
             cache: RecordCache::new(options.record_cache_bytes_max),
             options,
             hurried: AtomicUsize::new(0),
         });
-        let mut writer = Writer {
-            log: Arc::clone(&log),
-            zeroed_to: offset(tail.start, tail.end),
-            file: tail.file,
-            start: tail.start,
-        };
+        let written = Arc::clone(&log);
         let thread = std::thread::Builder::new()
             .name(String::from("segment-log"))
-            .spawn(move || writer.run())?;
+            .spawn(move || written.run())?;
         Ok(RunningLog {
             log,
             thread: Some(thread),
@@ -144,10 +151,59 @@ impl Log {
     pub(super) fn ring(&self) {
         self.bell.notify_one();
     }
+
+    pub(super) fn gather(&self) -> Gathering<'_> {
+        self.queue().gatherings += 1;
+        Gathering(self)
+    }
+
+    fn run(&self) {
+        while self.wait_for_batch() {
+            self.writer
+                .lock()
+                .expect("no holder panics")
+                .write_waiting(self);
+        }
+    }
+
+    /// False when the store is closed.
+    fn wait_for_batch(&self) -> bool {
+        let is_idle = |queue: &mut Queue| queue.buffer.is_empty() && !queue.stopping;
+        let queue = self.bell.wait_while(self.queue(), is_idle);
+        !queue
+            .unwrap_or_else(PoisonError::into_inner)
+            .buffer
+            .is_empty()
+    }
+}
+
+/// Appends do not wake the log's writer until this is dropped. Otherwise a commit's second segment could miss the batch of the
+/// first, and wait for a second sync.
+pub(crate) struct Gathering<'a>(&'a Log);
+
+impl Gathering<'_> {
+    /// Writes and syncs on the calling thread, unless a batch is under way. Blocks.
+    pub(crate) fn write_here(&self) {
+        if let Ok(mut writer) = self.0.writer.try_lock() {
+            writer.write_waiting(self.0);
+        }
+    }
+}
+
+impl Drop for Gathering<'_> {
+    fn drop(&mut self) {
+        let mut queue = self.0.queue();
+        queue.gatherings -= 1;
+        let has_batch = !queue.buffer.is_empty();
+        drop(queue);
+        if has_batch {
+            self.0.ring();
+        }
+    }
 }
 
 struct Writer {
-    log: Arc<Log>,
+    batch: Vec<u8>,
     file: Arc<File>,
     start: u64,
     /// The file's length: what was written, then zeros.
@@ -155,46 +211,30 @@ struct Writer {
 }
 
 impl Writer {
-    fn run(&mut self) {
-        let mut batch = Vec::new();
-        while let Some((position, next_number)) = self.take(&mut batch) {
-            if self.log.progress.check().is_err() {
-                continue;
-            }
-            seal_batch(&mut batch, position);
-            if let Err(error) = self.write(&batch, position, next_number) {
-                let why = format!("the log cannot be written: {error}");
-                self.log.progress.fail(&why);
-                continue;
-            }
-            let end = position + batch.len() as u64;
-            self.log.progress.set_durable(end);
-            self.log.cache.shrink(end);
+    /// Writes and syncs all that waits, as one batch.
+    fn write_waiting(&mut self, log: &Log) {
+        self.batch.clear();
+        let mut queue = log.queue();
+        std::mem::swap(&mut queue.buffer, &mut self.batch);
+        let (position, next_number) = (queue.base, queue.next_number);
+        let end = position + self.batch.len() as u64;
+        queue.base = end;
+        drop(queue);
+        if self.batch.is_empty() || log.progress.check().is_err() {
+            return;
         }
+        seal_batch(&mut self.batch, position);
+        if let Err(error) = self.write(log, position, next_number) {
+            return log
+                .progress
+                .fail(&format!("the log cannot be written: {error}"));
+        }
+        log.progress.set_durable(end);
+        log.cache.shrink(end);
     }
 
-    /// Waits for a batch and takes it; none when the store is closed.
-    fn take(&self, batch: &mut Vec<u8>) -> Option<(u64, u32)> {
-        batch.clear();
-        let mut queue = self.log.queue();
-        while queue.buffer.is_empty() {
-            if queue.stopping {
-                return None;
-            }
-            queue = self
-                .log
-                .bell
-                .wait(queue)
-                .unwrap_or_else(PoisonError::into_inner);
-        }
-        std::mem::swap(&mut queue.buffer, batch);
-        let position = queue.base;
-        queue.base += batch.len() as u64;
-        Some((position, queue.next_number))
-    }
-
-    fn write(&mut self, batch: &[u8], position: u64, next_number: u32) -> io::Result<()> {
-        let log = Arc::clone(&self.log);
+    fn write(&mut self, log: &Log, position: u64, next_number: u32) -> io::Result<()> {
+        let batch = &self.batch;
         log.options.faults.before_write()?;
         if position - self.start >= log.options.log_file_bytes {
             self.file = log.files.create(position, next_number, &[])?;

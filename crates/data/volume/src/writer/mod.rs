@@ -2,6 +2,7 @@
 
 mod delta;
 mod group_log;
+mod lanes;
 mod open;
 mod outgoing;
 mod read;

@@ -17,9 +17,10 @@ use tokio::task::AbortHandle;
 use crate::cache::PageCache;
 use crate::layout::{Layout, Place};
 use crate::pages::{Content, PageWrite, PagesError, Point};
-use crate::protocol::{Change, GroupIndex, Lsn, PageId, Record, Writer};
+use crate::protocol::{Change, GroupIndex, Lsn, PageId, Record, VolumeId, Writer};
 use crate::writer::delta;
 use crate::writer::group_log::GroupLog;
+use crate::writer::lanes::{LaneSlot, Trip};
 
 /// Bytes of records from which all nodes get them, without anybody waiting for a sync.
 const FLUSH_BYTES: usize = 256 << 10;
@@ -32,6 +33,7 @@ const UNRECORDED: Lsn = Lsn(u64::MAX);
 
 /// The mutable state of an open volume.
 pub(super) struct Outgoing {
+    pub(super) volume: VolumeId,
     pub(super) core: Writer,
     /// Only groups that have records which some copy lacks.
     pub(super) logs: BTreeMap<GroupIndex, GroupLog>,
@@ -59,6 +61,9 @@ pub(super) struct Sender {
     pub(super) task: AbortHandle,
     /// Records up to here are to be sent at once.
     pub(super) due: Lsn,
+    /// Records up to here were sent, by the task or on the lane.
+    pub(super) sent: Lsn,
+    pub(super) lane: LaneSlot,
     /// The moving average of its calls' times.
     pub(super) latency: Duration,
 }
@@ -67,7 +72,9 @@ impl Sender {
     fn send_up_to(&mut self, last: Lsn) {
         if self.due < last {
             self.due = last;
-            self.bell.notify_one();
+            if self.sent < last {
+                self.bell.notify_one();
+            }
         }
     }
 }
@@ -75,6 +82,7 @@ impl Sender {
 impl Outgoing {
     pub(super) fn new(core: Writer, layout: &Layout, cached_pages_max: usize) -> Outgoing {
         Outgoing {
+            volume: layout.volume.clone(),
             core,
             logs: BTreeMap::new(),
             senders: BTreeMap::new(),
@@ -112,7 +120,10 @@ impl Outgoing {
         };
         if was_inside && point == Point::Consistent && self.awaited > self.core.vdl() {
             // A sync may be waiting for this very point.
-            self.flush_to_quorums();
+            self.record_deferred();
+            for (group, place, _) in self.quickest_quorums() {
+                self.wake_sender(group, &place);
+            }
         } else if self.deferred.len() >= DEFERRED_PAGES_MAX {
             self.record_deferred();
         }
@@ -178,8 +189,18 @@ impl Outgoing {
         header.lsn
     }
 
+    /// Sends everything to all nodes, except to those that have just had a sync: the next one takes the rest along, and would
+    /// otherwise have to wait for this batch.
+    pub(super) fn flush_between_syncs(&mut self, within: Duration) {
+        self.flush_to(|sender| !sender.lane.was_wanted(within));
+    }
+
     /// Sends everything to all nodes.
     pub(super) fn flush(&mut self) {
+        self.flush_to(|_| true);
+    }
+
+    fn flush_to(&mut self, is_due: impl Fn(&Sender) -> bool) {
         self.record_deferred();
         self.unflushed_bytes = 0;
         for (group, log) in &self.logs {
@@ -188,42 +209,66 @@ impl Outgoing {
                 .get_mut(group)
                 .into_iter()
                 .flat_map(BTreeMap::values_mut);
-            senders.for_each(|sender| sender.send_up_to(log.last()));
+            senders
+                .filter(|sender| is_due(sender))
+                .for_each(|sender| sender.send_up_to(log.last()));
         }
     }
 
-    /// Sends everything to a write quorum of each group, and returns how long that usually takes.
-    pub(super) fn flush_to_quorums(&mut self) -> Duration {
+    /// Sends everything to a write quorum of each group. Returns the trips that the caller has to make for that, and how long it
+    /// usually takes.
+    pub(super) fn flush_to_quorums(&mut self) -> (Vec<Trip>, Duration) {
         self.record_deferred();
-        let (core, mut usual) = (&self.core, Duration::ZERO);
-        for (group, log) in &self.logs {
+        let (mut trips, mut usual) = (Vec::new(), Duration::ZERO);
+        for (group, place, latency) in self.quickest_quorums() {
+            usual = usual.max(latency);
+            match self.begin_trip(group, &place) {
+                Some(trip) => trips.push(trip),
+                None => self.wake_sender(group, &place),
+            }
+        }
+        (trips, usual)
+    }
+
+    /// The nodes that make the quickest write quorum of each group with records to send, and their latencies.
+    fn quickest_quorums(&self) -> Vec<(GroupIndex, Place, Duration)> {
+        let (core, mut quickest) = (&self.core, Vec::new());
+        for group in self.logs.keys() {
             let (Some(senders), Some(membership)) =
-                (self.senders.get_mut(group), core.membership(*group))
+                (self.senders.get(group), core.membership(*group))
             else {
                 continue;
             };
             let is_behind = |copy: &u32| core.reach_of(*group, *copy) < core.quorum_has(*group);
-            let mut senders: Vec<&mut Sender> = senders.values_mut().collect();
-            senders.sort_by_key(|sender| (sender.copies.iter().any(is_behind), sender.latency));
+            let mut senders: Vec<_> = senders.iter().collect();
+            senders
+                .sort_by_key(|(_, sender)| (sender.copies.iter().any(is_behind), sender.latency));
             let mut asked = BTreeSet::new();
-            for sender in senders {
-                sender.send_up_to(log.last());
-                usual = usual.max(sender.latency);
+            for (place, sender) in senders {
+                quickest.push((*group, place.clone(), sender.latency));
                 asked.extend(&sender.copies);
                 if membership.is_write_quorum(&asked) {
                     break;
                 }
             }
         }
-        usual
+        quickest
+    }
+
+    fn wake_sender(&mut self, group: GroupIndex, place: &Place) {
+        if let Some(last) = self.logs.get(&group).map(GroupLog::last)
+            && let Some(sender) = self.sender(group, place)
+        {
+            sender.send_up_to(last);
+        }
+    }
+
+    pub(super) fn sender(&mut self, group: GroupIndex, place: &Place) -> Option<&mut Sender> {
+        self.senders.get_mut(&group)?.get_mut(place)
     }
 
     pub(super) fn note_latency(&mut self, group: GroupIndex, place: &Place, took: Duration) {
-        if let Some(sender) = self
-            .senders
-            .get_mut(&group)
-            .and_then(|senders| senders.get_mut(place))
-        {
+        if let Some(sender) = self.sender(group, place) {
             sender.latency = (sender.latency * 7 + took) / 8;
         }
     }

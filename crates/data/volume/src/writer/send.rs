@@ -17,6 +17,7 @@ use crate::calls::{ADOPT, APPEND, AdoptBy, AppendTo, Reached, SegmentError};
 use crate::layout::Place;
 use crate::pages::PagesError;
 use crate::protocol::{Adopt, Append, GroupIndex, Lsn, Refusal, SegmentId, VolumeId};
+use crate::writer::lanes::LaneSlot;
 use crate::writer::outgoing::Sender;
 use crate::writer::volume::Shared;
 
@@ -36,6 +37,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// What one call came to.
 type Answer = Result<Vec<Reached>, CallError>;
 
+/// A call's answer, and how far each copy was known to reach when it left.
+type Called = (Answer, Vec<Lsn>);
+
 struct Task {
     shared: Arc<Shared>,
     volume: VolumeId,
@@ -43,7 +47,6 @@ struct Task {
     place: Place,
     copies: Vec<u32>,
     bell: Arc<Notify>,
-    sent: Lsn,
     /// The VDL in the last call, and its time. None after a failure.
     told: Option<(Lsn, Instant)>,
 }
@@ -71,7 +74,6 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
                     place,
                     copies: copies.clone(),
                     bell: bell.clone(),
-                    sent: Lsn(0),
                     told: None,
                 };
                 let task = tokio::spawn(task.run()).abort_handle();
@@ -80,6 +82,8 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
                     bell,
                     task,
                     due: Lsn(0),
+                    sent: Lsn(0),
+                    lane: LaneSlot::default(),
                     latency: Duration::ZERO,
                 }
             });
@@ -89,10 +93,11 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
 
 impl Task {
     async fn run(mut self) {
-        let mut calls: JoinSet<Answer> = JoinSet::new();
+        let mut calls: JoinSet<Called> = JoinSet::new();
+        let mut opening = JoinSet::new();
         let mut beat = tokio::time::interval(HEARTBEAT);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        self.sent = self.stand();
+        self.rewind();
         loop {
             while calls.len() < CALLS_MAX
                 && let Some(append) = self.next(false)
@@ -105,12 +110,13 @@ impl Task {
                     if !self.heard(answer, calls.is_empty()).await {
                         calls = JoinSet::new();
                         self.told = None;
-                        self.sent = self.stand();
+                        self.rewind();
                         tokio::time::sleep(PAUSE).await;
                     }
                 }
                 () = self.bell.notified() => {}
                 _ = beat.tick() => {
+                    self.tend_lane(&mut opening);
                     if calls.is_empty()
                         && !self.is_up_to_date()
                         && let Some(append) = self.next(true)
@@ -120,6 +126,37 @@ impl Task {
                 }
             }
         }
+    }
+
+    /// Has the next call begin where the copies stand.
+    fn rewind(&self) {
+        let stand = self.stand();
+        if let Some(sender) = self.shared.lock().sender(self.group, &self.place) {
+            sender.sent = stand;
+        }
+    }
+
+    fn tend_lane(&self, opening: &mut JoinSet<()>) {
+        if !self
+            .shared
+            .lock()
+            .sender(self.group, &self.place)
+            .is_some_and(|sender| sender.lane.tend())
+        {
+            return;
+        }
+        let (shared, group, place) = (self.shared.clone(), self.group, self.place.clone());
+        *opening = JoinSet::new();
+        opening.spawn(async move {
+            match shared.caller.open_lane(&place.node, place.address).await {
+                Ok(lane) => {
+                    if let Some(sender) = shared.lock().sender(group, &place) {
+                        sender.lane.free = Some(lane);
+                    }
+                }
+                Err(error) => tracing::debug!(node = %place.node, %error, "no lane was opened"),
+            }
+        });
     }
 
     /// Where the copy that has least stands.
@@ -135,23 +172,30 @@ impl Task {
     /// Whether a heartbeat would tell neither side anything new.
     fn is_up_to_date(&self) -> bool {
         let complete = self.shared.lock().core.complete(self.group);
+        let sent = self
+            .shared
+            .lock()
+            .sender(self.group, &self.place)
+            .map_or(Lsn(0), |sender| sender.sent);
         self.told
             .is_some_and(|(vdl, at)| vdl == complete.vdl && at.elapsed() < IDLE_HEARTBEAT)
-            && self.stand() >= complete.tail.max(self.sent)
+            && self.stand() >= complete.tail.max(sent)
     }
 
     /// The next records for this node; with `even_empty` also when there are none.
     fn next(&mut self, even_empty: bool) -> Option<AppendTo> {
-        let inner = self.shared.lock();
+        let inner = &mut *self.shared.lock();
         let log = inner.logs.get(&self.group);
-        let due = inner.senders.get(&self.group)?.get(&self.place)?.due;
+        let sender = inner.senders.get_mut(&self.group)?.get_mut(&self.place)?;
         let records = match log {
-            Some(log) if self.sent < due.min(log.last()) => log.after(self.sent, BATCH_BYTES_MAX),
+            Some(log) if sender.sent < sender.due.min(log.last()) => {
+                log.after(sender.sent, BATCH_BYTES_MAX)
+            }
             _ if even_empty => Vec::new(),
             _ => return None,
         };
         if let Some(last) = records.last() {
-            self.sent = last.header.lsn;
+            sender.sent = last.header.lsn;
         }
         Some(AppendTo {
             volume: self.volume.clone(),
@@ -165,16 +209,12 @@ impl Task {
         })
     }
 
-    fn send(&mut self, calls: &mut JoinSet<Answer>, append: AppendTo) {
+    fn send(&mut self, calls: &mut JoinSet<Called>, append: AppendTo) {
         self.told = Some((append.append.complete.vdl, Instant::now()));
         let (shared, place) = (self.shared.clone(), self.place.clone());
-        let payload: usize = append
-            .append
-            .records
-            .iter()
-            .map(|r| r.change.payload_bytes())
-            .sum();
-        let copies = self.copies.len() as u64;
+        let payload = append.payload_bytes();
+        let reach_of = |copy: &u32| shared.lock().core.reach_of(self.group, *copy);
+        let before = self.copies.iter().map(reach_of).collect();
         calls.spawn(async move {
             let call =
                 shared
@@ -189,15 +229,14 @@ impl Task {
             }
             // A node that is away is tried again and again: what nobody took was not sent.
             if answer.is_ok() {
-                let bytes = payload as u64 * copies;
-                shared.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+                shared.sent_bytes.fetch_add(payload, Ordering::Relaxed);
             }
-            answer
+            (answer, before)
         });
     }
 
     /// Takes an answer in; `alone` when no other call was under way. False when it is to be begun again.
-    async fn heard(&self, answer: Answer, alone: bool) -> bool {
+    async fn heard(&self, (answer, before): Called, alone: bool) -> bool {
         let answers = match answer {
             Ok(answers) if answers.len() == self.copies.len() => answers,
             Ok(_) => return false,
@@ -207,9 +246,10 @@ impl Task {
             }
         };
         let mut sound = true;
-        for (copy, reached) in self.copies.iter().zip(answers) {
+        for ((copy, before), reached) in self.copies.iter().zip(before).zip(answers) {
             match reached {
-                Ok(scl) => self.reached(*copy, scl, alone),
+                // Answers overtake each other. One below what was known before its call tells of records lost to a bad disk.
+                Ok(scl) => self.reached(*copy, scl, alone && scl < before),
                 Err(SegmentError::Refused(Refusal::Epoch(_))) => {
                     self.shared.end(PagesError::Fenced);
                 }
@@ -226,10 +266,9 @@ impl Task {
         sound
     }
 
-    fn reached(&self, copy: u32, scl: Lsn, alone: bool) {
+    fn reached(&self, copy: u32, scl: Lsn, has_lost: bool) {
         let mut inner = self.shared.lock();
-        // Answers of several calls may overtake each other; a single one that is lower tells of records lost to a bad disk.
-        if alone && scl < inner.core.reach_of(self.group, copy) {
+        if has_lost {
             inner.core.fell_back(self.group, copy, scl);
         }
         if inner.reached(self.group, copy, scl) {

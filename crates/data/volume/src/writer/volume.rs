@@ -110,7 +110,7 @@ impl Volume {
         let flusher = tokio::spawn(async move {
             loop {
                 tokio::time::sleep(FLUSH_EVERY).await;
-                flushed.lock().flush();
+                flushed.lock().flush_between_syncs(FLUSH_EVERY / 5);
             }
         });
         Volume {
@@ -268,7 +268,12 @@ impl Pages for Volume {
         let mut inner = self.shared.lock();
         if inner.core.vdl() < lsn {
             inner.awaited = inner.awaited.max(lsn);
-            let late = LATE_MIN.max(inner.flush_to_quorums() * LATE_FACTOR);
+            let (trips, usual) = inner.flush_to_quorums();
+            let deadline = Instant::now() + LATE_MIN.max(usual * LATE_FACTOR);
+            drop(inner);
+            self.shared.make_trips(trips, deadline);
+            inner = self.shared.lock();
+            let late = deadline.saturating_duration_since(Instant::now());
             let waits = |inner: &mut Outgoing| inner.core.vdl() < lsn && inner.ended.is_none();
             inner = self
                 .shared

@@ -9,7 +9,7 @@ use quorate_volume::image::{PageSink, PageSource, PartReader, PartWriter};
 use quorate_volume::protocol::PageId;
 use quorate_volume::{Content, PageWrite, Pages, Point, View, Volume};
 
-use crate::support::{Region, blocking, bytes};
+use crate::support::{Region, blocking, bytes, put};
 
 const PAGES: u64 = 700;
 
@@ -157,4 +157,51 @@ async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
         assert_eq!(source.next_pages().unwrap(), None);
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_and_the_changes_after_it_give_the_later_view() {
+    let region = Region::start().await;
+    let volume = Arc::new(region.open(1).await.unwrap());
+    let (mut copy, mut last) = (BTreeMap::new(), None);
+    for round in 1..=5 {
+        let writer = volume.clone();
+        blocking(move || {
+            write_round(&writer, round);
+            put(&writer, 7 * round + 3, b"written once");
+        })
+        .await;
+        // Discarded pages then leave no trace.
+        if round % 2 == 0 {
+            region.wait_for_all(volume.status().vdl).await;
+            region.coalesce().await;
+        }
+        let view = Arc::new(
+            region
+                .view_of(&region.layout, round)
+                .await
+                .unwrap()
+                .released_on_drop(),
+        );
+        (copy, last) = blocking(move || {
+            let mut source = match last {
+                Some((since, listed)) => PageSource::changed(view.clone(), since, &listed),
+                None => PageSource::new(view.clone()),
+            }
+            .unwrap();
+            while let Some(pages) = source.next_pages().unwrap() {
+                assert!(
+                    pages
+                        .iter()
+                        .all(|(page, _)| page.0 % 7 != 3 || page.0 / 7 == round),
+                    "an unchanged page is copied"
+                );
+                copy.extend(pages.into_iter().map(|(page, bytes)| (page.0, bytes)));
+            }
+            copy.retain(|_, bytes| bytes.iter().any(|byte| *byte != 0));
+            assert!(copy == all_of(&*view), "round {round}");
+            (copy, Some((view.at(), source.listed().clone())))
+        })
+        .await;
+    }
 }

@@ -6,6 +6,7 @@
 mod forks;
 mod images;
 mod keepers;
+mod lanes;
 mod quorum;
 mod redo;
 mod support;
