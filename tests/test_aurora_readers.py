@@ -6,6 +6,7 @@ Buffers, overlays and protection groups are tiny, so that pages leave memory and
 import os
 import random
 import signal
+import time
 
 import pytest
 
@@ -183,8 +184,40 @@ def test_a_replication_slot_survives_because_the_reader_restarts(clusters, write
     ask_as_admin(writer, "select pg_drop_replication_slot('kept')")
 
 
-def test_a_writer_checkpoints_long_before_its_timeout(writer):
-    # The fixture's checkpoint has just restarted the engine's own 60 s.
+def test_a_busy_writer_checkpoints_only_once_a_reader_has_to_start(clusters, writer):
+    backlog = "select pg_current_wal_lsn() - redo_lsn from pg_control_checkpoint()"
+    age_s = "select extract(epoch from now() - checkpoint_time) from pg_control_checkpoint()"
+    writer.ask("create table busy (body text)")
+    with writer.connect() as session:
+
+        def write_and_ask(question):
+            session.execute("insert into busy select repeat(md5(n::text), 30) from generate_series(1, 100) n")
+            return session.execute(question).fetchone()[0]
+
+        until(lambda: write_and_ask(backlog) > 20 << 20 and write_and_ask(age_s) > 12, BACK_S, "checkpoints stay away")
+        name = clusters.readers(NAME)[0]
+        end = write_and_ask("select pg_current_wal_lsn()::text")
+        clusters.api.reboot_db_instance(DBInstanceIdentifier=name)
+        is_past = f"select redo_lsn >= '{end}' from pg_control_checkpoint()"
+        until(lambda: write_and_ask(is_past), BACK_S, "the writer checkpoints")
+    clusters.of_instance(name).wait(is_past, True, BACK_S)
+    writer.ask("drop table busy")
+
+
+def test_readers_get_quick_commits_in_batches(writer):
+    writer.ask("create table quick (n int)")
+    sent = "select sent_lsn from pg_stat_replication order by pid limit 1"
+    with writer.connect() as session:
+        began, positions = time.monotonic(), set()
+        for _ in range(300):
+            session.execute("insert into quick values (1)")
+            positions.add(session.execute(sent).fetchone()[0])
+        took = time.monotonic() - began
+    assert 1 < len(positions) <= took / 0.01 + 10
+
+
+def test_an_idle_writer_checkpoints_long_before_its_timeout(writer):
+    # The fixture's checkpoint has just restarted the engine's own 5 minutes.
     start = writer.one("select pg_current_wal_lsn()::text")
     writer.ask(FILL.format(t=TABLES[0], k=0))
     writer.wait(f"select redo_lsn > '{start}'::pg_lsn + 1e6 from pg_control_checkpoint()", True, 30)

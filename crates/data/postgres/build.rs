@@ -34,6 +34,7 @@ const MODULES: [(&str, &[&str]); 2] = [
             "connection.c",
             "user_code.c",
             "followers.c",
+            "pacing.c",
             "own_queries.c",
             "sequences.c",
             "closed_tables.c",

@@ -274,8 +274,8 @@ impl MysqlConfig {
             owned.push((EVENT_SCHEDULER, String::from("OFF")));
         }
         owned.extend(in_step(flavour, pair));
-        if additions.in_step.is_none() {
-            // An answer stands for what is on the disk.
+        if additions.in_step.is_none() && !reads {
+            // An answer stands for what is on the disk. A cluster's reader gives none.
             owned.push(("sync_relay_log", String::from("1")));
         }
         let owned = owned.into_iter();

@@ -240,6 +240,7 @@ void _PG_init(void)
 	define_logging();
 	watch_calls();
 	close_tables();
+	pace_readers();
 	RegisterXactCallback(keep_names_apart, NULL);
 	tell_extensions();
 	define_password_rule();

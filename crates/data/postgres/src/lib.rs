@@ -63,6 +63,7 @@ pub use probe::{
 pub use roles::{Bootstrap, bootstrap, create_database, set_master_password};
 pub use running::RunningPostgres;
 pub use server::{PostgresHost, PostgresServer};
+pub use shared_standby::log_to_replay;
 pub use sql::PostgresUpgradeTool;
 pub use token_users::keep_password_users;
 pub use tools::{PostgresTools, RewindOutcome};

@@ -11,7 +11,7 @@ use std::{fs, io};
 use quorate_engines::{EngineError, TimelineId, durable, millis};
 
 use crate::conninfo::Upstream;
-use crate::probe::{ask, get, position};
+use crate::probe::{ask, get, log_since_checkpoint, position};
 use crate::running::RunningPostgres;
 use crate::stream::open_session;
 use crate::timelines::{Ancestry, history_file};
@@ -24,6 +24,19 @@ pub(crate) const PAUSE_COMMAND: &str =
 const CLIENTS: &str = "pg_stat_activity WHERE backend_type = 'client backend' AND usename <> $1";
 const PAUSED: &str = "promotion.paused";
 const LOOK_EVERY: Duration = Duration::from_millis(5);
+
+/// Bytes of log that a standby would replay if it started on this primary's files now.
+///
+/// # Errors
+/// When the primary does not answer `within`.
+pub async fn log_to_replay(primary: &Upstream, within: Duration) -> Result<u64, EngineError> {
+    const DOING: &str = "ask the primary for its last checkpoint";
+    let asked = async {
+        let session = open_session(primary, DOING, "").await?;
+        log_since_checkpoint(&session).await
+    };
+    in_time(DOING, within, asked).await
+}
 
 impl RunningPostgres {
     /// Waits until this standby has replayed all that its primary has written at the moment.
@@ -158,11 +171,11 @@ impl RunningPostgres {
     }
 }
 
-async fn in_time(
+async fn in_time<T>(
     doing: &str,
     within: Duration,
-    work: impl Future<Output = Result<(), EngineError>>,
-) -> Result<(), EngineError> {
+    work: impl Future<Output = Result<T, EngineError>>,
+) -> Result<T, EngineError> {
     let late = |_| EngineError::Timeout {
         doing: doing.to_owned(),
         waited_ms: millis(within),

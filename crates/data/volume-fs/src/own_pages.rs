@@ -1,6 +1,6 @@
 //! The pages that a reader has written itself, in a local file that does not outlive its mount.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
 use std::io;
 use std::path::Path;
@@ -12,6 +12,9 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use quorate_seal::ScratchPages;
 use quorate_volume::PagesError;
+
+/// Pages that stay in memory after a write. The end of a log is written and read many times, and is encrypted only once this way.
+const RECENT_PAGES_MAX: usize = 16;
 
 /// The number of a write to an overlay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +29,8 @@ pub(crate) struct OwnPage {
 
 pub(crate) struct OwnPages {
     file: ScratchPages,
+    /// Places whose content is not in the file yet, the least recently written first.
+    recent: VecDeque<(u64, Vec<u8>)>,
     page_bytes: usize,
     pub(crate) pages: BTreeMap<u64, OwnPage>,
     free: BTreeSet<u64>,
@@ -47,6 +52,7 @@ impl OwnPages {
                     .open(path)?,
             ),
             page_bytes,
+            recent: VecDeque::new(),
             pages: BTreeMap::new(),
             free: BTreeSet::new(),
             end: 0,
@@ -68,6 +74,13 @@ impl OwnPages {
         let Some(own) = self.pages.get(&page) else {
             return Ok(None);
         };
+        if let Some((_, bytes)) = self
+            .recent
+            .iter()
+            .find(|(place, _)| Some(*place) == own.place)
+        {
+            return Ok(Some(Bytes::copy_from_slice(bytes)));
+        }
         let mut bytes = BytesMut::zeroed(self.page_bytes);
         if let Some(place) = own.place {
             self.file.read(place, &mut bytes).map_err(failed)?;
@@ -90,16 +103,38 @@ impl OwnPages {
             .place_of(page)
             .or(self.free.first().copied())
             .unwrap_or(self.end);
-        let mut whole = vec![0; self.page_bytes];
-        if data.len() < whole.len() {
-            self.file.read(place, &mut whole).map_err(failed)?;
-        }
+        let mut whole = match self.take_recent(place) {
+            Some(whole) => whole,
+            None => {
+                self.make_room()?;
+                let mut whole = vec![0; self.page_bytes];
+                if data.len() < whole.len() {
+                    self.file.read(place, &mut whole).map_err(failed)?;
+                }
+                whole
+            }
+        };
         whole[offset..offset + data.len()].copy_from_slice(data);
-        self.file.write(place, whole).map_err(failed)?;
+        self.recent.push_back((place, whole));
         self.free.remove(&place);
         self.end = self.end.max(place + 1);
         self.note(page, Some(place));
         self.count();
+        Ok(())
+    }
+
+    fn take_recent(&mut self, place: u64) -> Option<Vec<u8>> {
+        let at = self.recent.iter().position(|recent| recent.0 == place)?;
+        self.recent.remove(at).map(|(_, bytes)| bytes)
+    }
+
+    /// A page that cannot be written stays in memory.
+    fn make_room(&mut self) -> Result<(), PagesError> {
+        if self.recent.len() == RECENT_PAGES_MAX {
+            let (place, bytes) = self.recent[0].clone();
+            self.file.write(place, bytes).map_err(failed)?;
+            self.recent.pop_front();
+        }
         Ok(())
     }
 
@@ -121,8 +156,10 @@ impl OwnPages {
     }
 
     pub(crate) fn forget(&mut self, page: u64) {
-        self.free
-            .extend(self.pages.remove(&page).and_then(|own| own.place));
+        if let Some(place) = self.pages.remove(&page).and_then(|own| own.place) {
+            self.take_recent(place);
+            self.free.insert(place);
+        }
         self.count();
     }
 

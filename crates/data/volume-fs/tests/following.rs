@@ -191,6 +191,13 @@ fn own_pages_go_once_the_writer_has_written_them_too() {
     assert_eq!(versions(pair.reader.files())["table"], [2; 50]);
     fill(&pair.writer, 3);
     pair.move_on();
+    assert_eq!(
+        pair.overlay.bytes_used(),
+        before,
+        "they are compared again only after a checkpoint"
+    );
+    put(&pair.writer, "control", 0, 2);
+    pair.move_on();
     assert_eq!(before - pair.overlay.bytes_used(), 50 * PAGE as u64);
     assert_eq!(versions(pair.reader.files())["table"], [3; 50]);
 }

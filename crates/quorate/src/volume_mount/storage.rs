@@ -20,6 +20,7 @@ use super::process::tell;
 const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
 /// How long a view waits for its segments.
 pub(super) const VIEW_WITHIN: Duration = Duration::from_secs(20);
+const RECENT_VIEW_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) struct Storage {
     pub(super) spec: MountSpec,
@@ -74,6 +75,8 @@ impl Storage {
                 let view = if alone {
                     tell(&MountNews::Opening(SURVEYED.to_owned()));
                     View::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
+                } else if follows {
+                    self.open_recent_view(view).await?
                 } else {
                     View::open(caller, layout, own, view).await?
                 };
@@ -81,6 +84,27 @@ impl Storage {
                 let overlay = Arc::new(Overlay::new(self.adopt_view(view), &overlay)?);
                 spawn_blocking(move || storage.mount_overlay(overlay, follows)).await??;
                 Ok(at)
+            }
+        }
+    }
+
+    /// The agent may just have waited for a checkpoint, of which segments learn with the writer's next heartbeat. An older view
+    /// works too, with more log to replay.
+    async fn open_recent_view(&self, id: u64) -> Result<View, PagesError> {
+        let (caller, layout, own) = (&self.caller, &self.spec.layout, &self.spec.node);
+        match View::open_acknowledged(
+            caller.clone(),
+            layout.clone(),
+            own.clone(),
+            id,
+            RECENT_VIEW_WITHIN,
+        )
+        .await
+        {
+            Ok(view) => Ok(view),
+            Err(error) => {
+                tracing::info!(%error, "the reader starts on an older view");
+                View::open(caller.clone(), layout.clone(), own.clone(), id).await
             }
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! The engine goes on reading and writing. Pages are compared without a lock, and one that was written meanwhile stays.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_volume::Pages;
@@ -32,6 +32,8 @@ pub struct Follower {
     pub(super) overlay: Arc<Overlay>,
     pub(super) sharing: Sharing,
     pub(super) is_handing_over: AtomicBool,
+    /// The writer's checkpoint and the reader's stamp at the last move.
+    last_move: Mutex<(Vec<u8>, Stamp)>,
 }
 
 impl Follower {
@@ -49,6 +51,7 @@ impl Follower {
             overlay,
             sharing,
             is_handing_over: AtomicBool::new(false),
+            last_move: Mutex::default(),
         })
     }
 
@@ -78,7 +81,16 @@ impl Follower {
         );
         let pages = view.shared.pages.clone();
         self.copy_unmatched(&counterparts.all)?;
-        let caught_up = self.caught_up(pages.as_ref(), &counterparts, stamp)?;
+        let checkpoint = self.checkpoint_of(view)?;
+        let mut last_move = self.last_move.lock().expect("no holder panics");
+        // Most pages that the view lacked at the last move come only with the writer's next checkpoint.
+        let since = if last_move.0 == checkpoint {
+            last_move.1
+        } else {
+            Stamp::default()
+        };
+        let caught_up = self.caught_up(pages.as_ref(), &counterparts, since, stamp)?;
+        *last_move = (checkpoint, stamp);
         let mut layers = self.overlay.layers_mut();
         self.check_moves()?;
         let mut map = counterparts.all.within(&layers.bases[0].map);
@@ -101,6 +113,14 @@ impl Follower {
         // Freeing the former view's cache takes a while.
         drop((layers, former));
         Ok(self.overlay.shrink()?)
+    }
+
+    fn checkpoint_of(&self, view: &FileSystem) -> Result<Vec<u8>, FsError> {
+        let file = view
+            .find(self.sharing.checkpoint_file)
+            .ok_or(FsError::NotFound)?;
+        let bytes = &self.sharing.checkpoint_bytes;
+        view.read(file, bytes.start as u64, bytes.len())
     }
 
     fn check_moves(&self) -> Result<(), FollowError> {
@@ -138,20 +158,19 @@ impl Follower {
         Ok(())
     }
 
-    /// The own pages that the view has too, each with its counterpart.
+    /// The own pages that the view has too, each with its counterpart. Only those written after `since` are looked at.
     fn caught_up(
         &self,
         view: &dyn Pages,
         counterparts: &Counterparts,
+        since: Stamp,
         stamp: Stamp,
     ) -> Result<Vec<(u64, u64)>, FollowError> {
         let (mut caught_up, compared): (Vec<_>, Vec<_>) = {
             let layers = self.overlay.layers();
-            let old = layers
-                .own
-                .pages
-                .iter()
-                .filter(|(_, own)| own.place.is_some() && own.written <= stamp);
+            let old = layers.own.pages.iter().filter(|(_, own)| {
+                own.place.is_some() && since < own.written && own.written <= stamp
+            });
             old.filter_map(|(page, _)| Some((*page, counterparts.all.get(*page)?)))
                 .partition(|(page, _)| counterparts.of_log.get(*page).is_some())
         };

@@ -1,41 +1,113 @@
-//! Frequent checkpoints on a busy writer. They bound what a new reader, or a writer that starts, has to replay.
+//! Checkpoints that bound what a starting engine has to replay. `decide::checkpoint` says when they are due.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
-use crate::agent::engine::Server;
+use quorate_engines::EngineError;
+use quorate_postgres::log_to_replay;
+
+use crate::agent::engine::{Server, SharingServer};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::agent::reader::address_of_writer;
+use crate::decide::checkpoint::{Backlog, has_successor, is_checkpoint_due};
 
-/// The pause between two checkpoints.
+/// The pause between two polls.
 const PAUSE: Duration = Duration::from_secs(3);
 /// The pause before the first one. A promoted reader has many pages to write, and its clients are just coming back.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
 /// A user who sets this parameter gets the engine's own schedule.
 const OWN_SCHEDULE: &str = "checkpoint_timeout";
+/// With more log to replay, a new reader is quicker if it waits for the writer's checkpoint.
+const READER_REPLAY_BYTES_MAX: u64 = 16 << 20;
+/// Under a bulk load the log never gets that short.
+const READER_WAIT_MAX: Duration = Duration::from_secs(30);
+const ASK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The task that asks a writer for checkpoints.
+#[derive(Default)]
+pub(super) struct Checkpoints {
+    task: JoinSet<()>,
+    has_successor: Arc<AtomicBool>,
+}
+
+impl Checkpoints {
+    pub(super) async fn shutdown(&mut self) {
+        self.task.shutdown().await;
+    }
+}
 
 impl Member {
     pub(super) fn keep_checkpoints(&mut self, look: &Look, server: &Server) {
         // At its end a checkpoint would hold up all writes until the volume has the rest of a promoted reader's pages.
         let is_drained = self.overlay_bytes() == 0;
-        let Some(engine) = &mut self.engine else {
+        // InnoDB moves its checkpoint by itself.
+        let (Some(engine), Some(writer)) = (&mut self.engine, &server.sharing) else {
             return;
         };
+        let checkpoints = &mut engine.checkpoints;
+        checkpoints
+            .has_successor
+            .store(has_successor(look.cluster()), Ordering::Relaxed);
         if look.groups().settings.contains_key(OWN_SCHEDULE) {
-            engine.checkpoints = JoinSet::new();
-        } else if is_drained && engine.checkpoints.is_empty() {
-            engine.checkpoints.spawn(write_checkpoints(server.clone()));
+            checkpoints.task = JoinSet::new();
+        } else if is_drained && checkpoints.task.is_empty() {
+            checkpoints.task.spawn(write_checkpoints(
+                writer.clone(),
+                checkpoints.has_successor.clone(),
+            ));
         }
+    }
+
+    /// Whether a reader that is about to start should wait. The writer checkpoints because that reader does not run.
+    pub(super) async fn awaits_checkpoint(&mut self, look: &Look) -> bool {
+        let since = self
+            .awaits_checkpoint_since
+            .take()
+            .unwrap_or_else(Instant::now);
+        let is_coming =
+            since.elapsed() < READER_WAIT_MAX && !look.groups().settings.contains_key(OWN_SCHEDULE);
+        let Some(writer) = address_of_writer(look.cluster()).filter(|_| is_coming) else {
+            return false;
+        };
+        let waits = match log_to_replay(&self.upstream(writer), ASK_TIMEOUT).await {
+            Ok(bytes) => bytes > READER_REPLAY_BYTES_MAX,
+            Err(error) => {
+                tracing::info!(%error, "a reader starts without waiting for a checkpoint");
+                false
+            }
+        };
+        self.awaits_checkpoint_since = waits.then_some(since);
+        waits
     }
 }
 
-async fn write_checkpoints(server: Server) {
+async fn write_checkpoints(writer: Arc<dyn SharingServer>, has_successor: Arc<AtomicBool>) {
     tokio::time::sleep(FIRST_PAUSE).await;
+    let mut before = None;
     loop {
-        if let Err(error) = server.cluster.checkpoint_if_due().await {
-            tracing::warn!(%error, "a checkpoint has failed");
+        match poll(&*writer, before, has_successor.load(Ordering::Relaxed)).await {
+            Ok(backlog) => before = Some(backlog),
+            Err(error) => tracing::warn!(%error, "a checkpoint has failed"),
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// The first poll always checkpoints: no reader moves or takes over before a promoted writer has done so.
+async fn poll(
+    writer: &dyn SharingServer,
+    before: Option<Backlog>,
+    has_successor: bool,
+) -> Result<Backlog, EngineError> {
+    let now = writer.backlog().await?;
+    if before.is_some_and(|before| !is_checkpoint_due(before, now, has_successor)) {
+        return Ok(now);
+    }
+    writer.checkpoint().await?;
+    Ok(Backlog::default())
 }

@@ -68,6 +68,8 @@ pub(super) struct Member {
     pub(super) has_unrepeatable: bool,
     /// Since when a reader does not stream though it could.
     pub(super) silent_since: Option<Instant>,
+    /// Since when a reader that is about to start has waited for the writer's checkpoint.
+    pub(super) awaits_checkpoint_since: Option<Instant>,
     quota: Option<Quota>,
     /// Set while a serverless engine runs.
     pub(super) meter: Option<Meter>,
@@ -123,6 +125,7 @@ impl Member {
             view_follows: None,
             has_unrepeatable: false,
             silent_since: None,
+            awaits_checkpoint_since: None,
             quota: None,
             meter: None,
             asleep: None,

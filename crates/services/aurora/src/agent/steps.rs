@@ -54,7 +54,7 @@ impl Member {
                 self.tell_waiting(look, "the last mount was unusable");
                 return Ok(Progress::Waiting);
             }
-            MemberStep::MountReader => self.mount_reader(look).await?,
+            MemberStep::MountReader => return self.mount_reader(look).await,
             MemberStep::Initialize => return self.initialize(look).await,
             MemberStep::StartWriter => self.start_writer(look).await?,
             MemberStep::StartReader => self.start_reader(look).await?,
@@ -155,7 +155,7 @@ impl Member {
 
     /// Segments that were restarted know of an old moment to be complete. Beside a writer that runs its log leads on from
     /// there, and nobody is led here before it does.
-    async fn mount_reader(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn mount_reader(&mut self, look: &Look) -> Result<Progress, StepError> {
         let alone = !look.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
@@ -166,11 +166,17 @@ impl Member {
         };
         look.change(&self.host, records::member_builds).await?;
         self.prepare_folder(look)?;
+        if matches!(mode, MountMode::Reader { follows: true, .. })
+            && self.awaits_checkpoint(look).await
+        {
+            self.tell_waiting(look, "waiting for the writer's checkpoint");
+            return Ok(Progress::Waiting);
+        }
         self.start_mount(look, mode, None).await?;
         self.is_alone = alone;
         self.view_follows = look.cluster().unrepeatable_at;
         self.is_current = alone;
-        Ok(())
+        Ok(Progress::Done)
     }
 
     async fn start_mount(

@@ -3,6 +3,7 @@
 //! Functions over records and facts. Must not know clocks, catalogs, sessions.
 
 pub mod capacity;
+pub mod checkpoint;
 pub mod fork;
 pub mod lifecycle;
 pub mod member;

@@ -164,11 +164,6 @@ impl ClusterServer for ClusterMysql {
         has_logged_unrepeatable(&self.running).await
     }
 
-    async fn checkpoint_if_due(&self) -> Result<(), EngineError> {
-        // InnoDB moves its checkpoint by itself.
-        Ok(())
-    }
-
     async fn keep_logs(&self) -> Result<(), EngineError> {
         keep_logs(&self.running, None).await
     }

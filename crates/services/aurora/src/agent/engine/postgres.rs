@@ -12,7 +12,7 @@ use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_postgres::{
     Bootstrap, PostgresConfig, PostgresHost, PostgresServer, PostgresTools, PostgresUpgrade,
     PostgresUpgradeTool, RunningPostgres, Upstream, bootstrap, keep_up, log_since_checkpoint,
-    raise_to, renew_roles,
+    raise_to, renew_roles, slots,
 };
 use quorate_rds::agent::{StepError, application_name, listen_address};
 use quorate_rds::clusters::model::ClusterUpgrade;
@@ -20,9 +20,10 @@ use quorate_rds::clusters::parameters::MemberParameters;
 use quorate_volume::FORMAT_2;
 
 use super::functions::AURORA_FUNCTIONS;
-use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, SharingReader, limits};
+use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, SharingServer, limits};
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::decide::checkpoint::Backlog;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a server may take to read its configuration again.
@@ -31,13 +32,11 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(10);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
 /// A reader that needs longer for the rest of the log is slower than a recovery.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(30);
-/// Without full pages, this much log may change a few thousand pages.
-const CHECKPOINT_LOG_BYTES: u64 = 1 << 20;
 /// A promotion copies the last file of the log while clients wait. With the usual 16 MiB that is half of a failover.
 const SEGMENT_BYTES: u64 = 4 << 20;
 
 /// Settings that stand unless a parameter group says otherwise. New log files are sparse and never used twice: the volume
-/// keeps what changed of each page, and that is least where nothing was before. Checkpoints are too frequent to log
+/// keeps what changed of each page, and that is least where nothing was before. A lone writer's checkpoints are too frequent to log
 /// (`checkpoints`). A tablespace lies in the volume with the rest: a link to a place of this
 /// member's would lead nowhere on another one.
 ///
@@ -56,7 +55,7 @@ const DEFAULTS: [(&str, &str); 10] = [
     ("recovery_init_sync_method", "syncfs"),
     ("wal_init_zero", "off"),
     ("wal_recycle", "off"),
-    ("checkpoint_timeout", "60"),
+    ("checkpoint_timeout", "300"),
     ("max_wal_size", "1024"),
     ("wal_keep_size", "1024"),
 ];
@@ -168,13 +167,6 @@ impl ClusterServer for RunningPostgres {
         Ok(false)
     }
 
-    async fn checkpoint_if_due(&self) -> Result<(), EngineError> {
-        if log_since_checkpoint(&*self.admin().await?).await? < CHECKPOINT_LOG_BYTES {
-            return Ok(());
-        }
-        self.checkpoint().await
-    }
-
     async fn keep_logs(&self) -> Result<(), EngineError> {
         Ok(())
     }
@@ -204,7 +196,19 @@ impl ClusterServer for RunningPostgres {
 }
 
 #[async_trait]
-impl SharingReader for RunningPostgres {
+impl SharingServer for RunningPostgres {
+    async fn backlog(&self) -> Result<Backlog, EngineError> {
+        let admin = self.admin().await?;
+        Ok(Backlog {
+            bytes: log_since_checkpoint(&admin).await?,
+            has_slots: !slots(&admin).await?.is_empty(),
+        })
+    }
+
+    async fn checkpoint(&self) -> Result<(), EngineError> {
+        self.checkpoint().await
+    }
+
     async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError> {
         self.catch_up(writer, CATCH_UP_TIMEOUT).await
     }

@@ -14,12 +14,13 @@ use quorate_rds::agent::{StepError, TakenVersion};
 use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
-use tokio::task::JoinSet;
 
 use super::mysql::Mysql;
 use super::postgres::Postgres;
+use crate::agent::checkpoints::Checkpoints;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::decide::checkpoint::Backlog;
 
 /// The running engine of a member.
 pub(in crate::agent) struct Engine {
@@ -32,7 +33,7 @@ pub(in crate::agent) struct Engine {
     pub(in crate::agent) members: String,
     pub(in crate::agent) version: TakenVersion,
     /// The task that has a writer write checkpoints.
-    pub(in crate::agent) checkpoints: JoinSet<()>,
+    pub(in crate::agent) checkpoints: Checkpoints,
 }
 
 /// A server process.
@@ -43,13 +44,19 @@ pub(in crate::agent) struct Server {
     /// Those of a cluster's member.
     pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
     /// Those of an engine whose readers share the writer's files.
-    pub(in crate::agent) sharing: Option<Arc<dyn SharingReader>>,
+    pub(in crate::agent) sharing: Option<Arc<dyn SharingServer>>,
 }
 
-/// A running reader that repeats the writer's changes block by block.
+/// A running server of an engine whose readers repeat the writer's changes block by block.
 #[async_trait]
-pub(in crate::agent) trait SharingReader: Send + Sync {
-    /// Waits until it has replayed all that the writer has logged by now.
+pub(in crate::agent) trait SharingServer: Send + Sync {
+    /// The log that a recovery of this writer would replay.
+    async fn backlog(&self) -> Result<Backlog, EngineError>;
+
+    /// Has a writer write a checkpoint.
+    async fn checkpoint(&self) -> Result<(), EngineError>;
+
+    /// Waits until a reader has replayed all that the writer has logged by now.
     async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError>;
 
     /// Ends its stream and its users' sessions.
@@ -65,7 +72,7 @@ pub(in crate::agent) trait SharingReader: Send + Sync {
 /// An engine, whether or not a server of it runs.
 #[async_trait]
 pub(in crate::agent) trait ClusterEngine: Sync {
-    /// Whether its servers are [`SharingReader`]s.
+    /// Whether its servers are [`SharingServer`]s.
     fn shares_files(&self) -> bool;
 
     /// Makes an empty database over the mount.
@@ -129,9 +136,6 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
 
     /// Whether a writer has logged a statement that no reader can repeat, since the last call.
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError>;
-
-    /// Has a writer write a checkpoint, unless a recovery would have little to replay.
-    async fn checkpoint_if_due(&self) -> Result<(), EngineError>;
 
     /// Has a writer remove the logs that no follower needs. A cluster's backups are its volume's.
     async fn keep_logs(&self) -> Result<(), EngineError>;
@@ -238,7 +242,7 @@ impl Member {
             part,
             digest,
             members: look.members_told(),
-            checkpoints: JoinSet::new(),
+            checkpoints: Checkpoints::default(),
             version: TakenVersion::new(recorded, &runs),
         })
     }

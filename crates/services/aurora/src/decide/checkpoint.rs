@@ -1,0 +1,80 @@
+//! When a writer is asked for a checkpoint ahead of the engine's own schedule.
+//!
+//! A checkpoint ships every changed page, and shortens only the start of an engine. A running reader takes over without a start.
+
+use quorate_rds::clusters::model::Cluster;
+
+/// Less log than this is replayed in a moment. Without full pages, it may change a few thousand pages.
+const REPLAY_BYTES_MIN: u64 = 1 << 20;
+/// A writer that logs less than this between two polls has time for a checkpoint.
+const IDLE_BYTES_MAX: u64 = 32 << 10;
+
+/// One poll of a writer.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// Bytes of log since the last checkpoint.
+    pub bytes: u64,
+    /// Whether it has replication slots. A running reader cannot take those over.
+    pub has_slots: bool,
+}
+
+/// Whether a reader runs on another node than the writer, and no reader waits to start.
+#[must_use]
+pub fn has_successor(cluster: &Cluster) -> bool {
+    let awake = || {
+        cluster
+            .readers()
+            .map(|(_, reader)| reader)
+            .filter(|reader| !reader.is_paused())
+    };
+    let writers_node = cluster
+        .writer_member()
+        .and_then(|writer| writer.node.as_ref());
+    awake().all(|reader| cluster.runs(reader))
+        && awake().any(|reader| reader.node.as_ref() != writers_node)
+}
+
+/// Decides by the last two polls.
+#[must_use]
+pub fn is_checkpoint_due(before: Backlog, now: Backlog, has_successor: bool) -> bool {
+    let is_idle = now.bytes.abs_diff(before.bytes) < IDLE_BYTES_MAX;
+    now.bytes >= REPLAY_BYTES_MIN && (is_idle || now.has_slots || !has_successor)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn megabytes(count: u64) -> Backlog {
+        Backlog {
+            bytes: count << 20,
+            has_slots: false,
+        }
+    }
+
+    #[test]
+    fn a_busy_writer_is_left_alone_only_while_a_running_reader_can_take_over() {
+        let (before, now) = (megabytes(50), megabytes(52));
+        assert!(!is_checkpoint_due(before, now, true));
+        assert!(is_checkpoint_due(before, now, false));
+        assert!(is_checkpoint_due(
+            before,
+            Backlog {
+                has_slots: true,
+                ..now
+            },
+            true
+        ));
+    }
+
+    #[test]
+    fn an_idle_writer_checkpoints_once() {
+        assert!(is_checkpoint_due(megabytes(50), megabytes(50), true));
+        assert!(!is_checkpoint_due(megabytes(0), megabytes(0), false));
+    }
+
+    #[test]
+    fn the_end_of_the_engines_own_checkpoint_does_not_look_idle() {
+        assert!(!is_checkpoint_due(megabytes(300), megabytes(140), true));
+    }
+}
