@@ -230,6 +230,33 @@ def test_a_restore_goes_on_when_every_node_is_killed_under_it(region, clusters, 
     clusters.delete("mended")
 
 
+def test_a_snapshot_adds_what_changed_and_outlives_the_one_before(region, clusters, books):
+    def stored_bytes():
+        files = (file.stat() for file in files_below(region.data / "archive", "/rds/cluster-*.pages.data/*"))
+        return sum({file.st_ino: file.st_size for file in files}.values())
+
+    def grows_by(snapshot, change):
+        books.ask(change)
+        books.ask("checkpoint")
+        clusters.wait(NAME, lambda found: found["Status"] == "available", "available again")
+        before = stored_bytes()
+        take(clusters, snapshot)
+        return stored_bytes() - before
+
+    grows_by("monday", "create table dropped as select * from bulk limit 1000")
+    # Either may be the full one that is due now and then.
+    tuesday = grows_by("tuesday", "drop table dropped; update bulk set text = 'changed' where n <= 50")
+    wednesday = grows_by("wednesday", "delete from bulk where n <= 20")
+    assert 0 < min(tuesday, wednesday) < books.one("select pg_table_size('bulk')") / 10
+    for earlier in ("monday", "tuesday"):
+        clusters.api.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=earlier)
+    until(lambda: not {"monday", "tuesday"} & set(names(clusters)), TAKEN_S, "the earlier ones are gone")
+    database = restore(clusters, "wednesday", "latter")
+    assert database.ask("select count(*), count(*) filter (where text = 'changed') from bulk") == [(BULK_ROWS - 20, 30)]
+    read_all(database)
+    clusters.delete("latter")
+
+
 def test_a_deleted_cluster_leaves_its_final_snapshot(clusters, books):
     rows = books.one("select count(*) from ledger")
     clusters.delete(NAME, FinalDBSnapshotIdentifier="last")

@@ -81,6 +81,18 @@ impl Archive {
         self
     }
 
+    /// Whether an object has the key that a new one named `to` would get. A copy keeps its source's key.
+    ///
+    /// # Errors
+    /// When the object is missing, or the archive or the keys cannot be read.
+    pub async fn has_key_for(
+        &self,
+        name: &ObjectName,
+        to: &ObjectName,
+    ) -> Result<bool, ArchiveError> {
+        Ok(self.described(name).await?.key == self.key_for(to)?.map(|key| key.id()))
+    }
+
     /// Replaces an unsealed object by a sealed one. False if it was sealed already, or is another owner's.
     ///
     /// # Errors

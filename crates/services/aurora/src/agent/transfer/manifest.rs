@@ -28,7 +28,7 @@ pub(super) struct Manifest {
     pub(super) pages_per_group: u64,
     /// Protection groups.
     pub(super) groups: u32,
-    /// The files of pages, ascending.
+    /// The files of pages. A page in a later one replaces that in an earlier one.
     pub(super) parts: Vec<ManifestPart>,
 }
 

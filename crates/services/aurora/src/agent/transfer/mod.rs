@@ -8,6 +8,7 @@ mod apply;
 mod clone;
 mod error;
 mod fill;
+mod incremental;
 mod manifest;
 mod patience;
 mod progress;

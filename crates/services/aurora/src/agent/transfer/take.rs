@@ -56,17 +56,16 @@ impl AuroraHost {
         let prefix = format!("{folder}/{}-{:016x}", run.number, run.run);
         let mut manifest = self.describe(snapshot, &view)?;
         let (sender, mut parts) = mpsc::channel(PARTS_WAITING_MAX);
-        let (reading, place) = (view.clone(), self.config.transfers.clone());
-        let reader = tokio::task::spawn_blocking(move || read_parts(reading, place, sender));
-        let mut total = 0;
-        while let Some(message) = parts.recv().await {
-            let part: LocalPart = match message {
-                Message::Total(pages) => {
-                    total = pages;
-                    continue;
-                }
-                Message::Part(part) => part,
-            };
+        let plan = self.plan_snapshot(&volume.0, &view, &prefix).await?;
+        manifest.parts = plan.parts;
+        let (total, page_bytes, place) = (
+            plan.source.pages(),
+            manifest.page_bytes,
+            self.config.transfers.clone(),
+        );
+        let reader =
+            tokio::task::spawn_blocking(move || read_parts(plan.source, page_bytes, place, sender));
+        while let Some(part) = parts.recv().await {
             let name = format!("{prefix}/{:08}.pages", manifest.parts.len());
             let object: ObjectName = name.parse()?;
             let info = archive.store_scratch(&object, &part.file).await?;
@@ -80,6 +79,7 @@ impl AuroraHost {
         }
         reader.await.expect("reading pages does not panic")?;
         let name: ObjectName = format!("{prefix}/manifest.json").parse()?;
+        plan.listing.store(archive, &name).await?;
         self.store_manifest(archive, &name, &manifest).await?;
         let image = SnapshotImage {
             folder,
@@ -158,26 +158,19 @@ impl AuroraHost {
     }
 }
 
-enum Message {
-    /// How many pages there are.
-    Total(u64),
-    Part(LocalPart),
-}
-
 /// Reads all pages into files. Blocks; ends early when nobody takes the files any more.
 fn read_parts(
-    view: Arc<View>,
+    mut source: PageSource,
+    page_bytes: u32,
     place: PathBuf,
-    sender: mpsc::Sender<Message>,
+    sender: mpsc::Sender<LocalPart>,
 ) -> Result<(), TransferError> {
-    let page_bytes = u32::try_from(view.page_bytes()).expect("pages are small");
-    let mut source = PageSource::new(view)?;
-    let send = |message| {
+    let send = |part| {
         sender
-            .blocking_send(message)
+            .blocking_send(part)
             .map_err(|_| TransferError::Overruled)
     };
-    send(Message::Total(source.pages()))?;
+
     let mut open: Option<OpenPart> = None;
     while let Some(pages) = source.next_pages()? {
         for (page, bytes) in pages {
@@ -188,11 +181,11 @@ fn read_parts(
             part.put(page, &bytes)?;
         }
         if let Some(part) = open.take_if(|part| part.is_full()) {
-            send(Message::Part(part.finish(source.pages_read())?))?;
+            send(part.finish(source.pages_read())?)?;
         }
     }
     if let Some(part) = open {
-        send(Message::Part(part.finish(source.pages_read())?))?;
+        send(part.finish(source.pages_read())?)?;
     }
     Ok(())
 }

@@ -93,6 +93,11 @@ impl PageTarget for Scratch {
     }
 
     fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), TransferError> {
+        // An incremental snapshot has zeros for a page that was discarded.
+        if bytes.iter().all(|byte| *byte == 0) {
+            self.free.extend(self.places.remove(&page));
+            return Ok(());
+        }
         self.write(page, &bytes)
     }
 

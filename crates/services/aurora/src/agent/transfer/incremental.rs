@@ -1,0 +1,166 @@
+//! A snapshot that begins with the files of the last one, and adds the pages that have changed.
+//!
+//! The archive copies those files under the new snapshot's names, so either snapshot can be deleted without the other.
+//!
+//! Both must be of the same chain of archived log. A chain ends when LSNs begin anew or a backup is found damaged.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_archive::{Archive, ObjectName};
+use quorate_base::UnixMillis;
+use quorate_rds::clusters::model::{ClusterBackup, ClusterSnapshot};
+use quorate_volume::View;
+use quorate_volume::image::{PageRuns, PageSource};
+
+use crate::agent::host::AuroraHost;
+use crate::agent::transfer::error::TransferError;
+use crate::agent::transfer::manifest::{Manifest, ManifestPart};
+use crate::agent::transfer::rebuild::blocking;
+
+const VERSION: u32 = 1;
+/// Each incremental snapshot adds a file, however little has changed.
+const INCREMENTS_MAX: u32 = 64;
+
+/// An object beside a snapshot's manifest. Only the next snapshot reads it, and is a full one without it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Listing {
+    version: u32,
+    /// When the chain of log began that was open.
+    chain: Option<UnixMillis>,
+    /// Incremental snapshots since the last full one.
+    increments: u32,
+    pages: PageRuns,
+}
+
+impl Listing {
+    fn name(manifest: &str) -> Result<ObjectName, TransferError> {
+        let folder = manifest.rsplit_once('/').map_or("", |(folder, _)| folder);
+        Ok(format!("{folder}/listing.json").parse()?)
+    }
+
+    pub(super) async fn store(
+        &self,
+        archive: &Archive,
+        manifest: &ObjectName,
+    ) -> Result<(), TransferError> {
+        let bytes = serde_json::to_vec(self).expect("numbers are always JSON");
+        archive
+            .store_bytes(&Listing::name(manifest.as_str())?, bytes.into())
+            .await?;
+        Ok(())
+    }
+}
+
+/// The files that a snapshot has already, and the pages that it still has to store.
+pub(super) struct Plan {
+    pub(super) parts: Vec<ManifestPart>,
+    pub(super) source: PageSource,
+    pub(super) listing: Listing,
+}
+
+impl Plan {
+    fn new(
+        parts: Vec<ManifestPart>,
+        source: PageSource,
+        chain: Option<UnixMillis>,
+        increments: u32,
+    ) -> Plan {
+        let listing = Listing {
+            version: VERSION,
+            chain,
+            increments,
+            pages: source.listed().clone(),
+        };
+        Plan {
+            parts,
+            source,
+            listing,
+        }
+    }
+}
+
+/// A restore also reads the pages that later files replace. That may cost it half as much again.
+fn is_worth_it(stored_pages: u64, live_pages: u64) -> bool {
+    stored_pages <= live_pages + live_pages / 2
+}
+
+impl AuroraHost {
+    /// Plans an incremental snapshot below `prefix` if that works, and otherwise a full one.
+    pub(super) async fn plan_snapshot(
+        &self,
+        cluster: &str,
+        view: &Arc<View>,
+        prefix: &str,
+    ) -> Result<Plan, TransferError> {
+        let backup = self.base.catalog.view().read::<ClusterBackup>(cluster)?;
+        let chain = backup.and_then(|backup| Some(backup.record.open_chain()?.since));
+        if let Some(chain) = chain {
+            match self
+                .plan_increment(cluster, view.clone(), prefix, chain)
+                .await
+            {
+                Ok(Some(plan)) => return Ok(plan),
+                Ok(None) => {}
+                Err(error) => {
+                    tracing::info!(%error, "a snapshot cannot build on the last one, and copies all pages")
+                }
+            }
+        }
+        let view = view.clone();
+        let source = blocking(move || Ok(PageSource::new(view)?)).await?;
+        Ok(Plan::new(Vec::new(), source, chain, 0))
+    }
+
+    async fn plan_increment(
+        &self,
+        cluster: &str,
+        view: Arc<View>,
+        prefix: &str,
+        chain: UnixMillis,
+    ) -> Result<Option<Plan>, TransferError> {
+        let archive = self.archive_or_error()?;
+        let is_own = |snapshot: &ClusterSnapshot| {
+            snapshot.cluster_resource_id == cluster && snapshot.copied_from.is_none()
+        };
+        let snapshots = self.base.catalog.view().select(is_own)?;
+        let images = snapshots
+            .into_iter()
+            .filter_map(|snapshot| snapshot.record.image);
+        let Some(last) = images.max_by_key(|image| image.complete_at) else {
+            return Ok(None);
+        };
+        let listing = archive.fetch_bytes(&Listing::name(&last.manifest)?).await?;
+        let listing: Listing = serde_json::from_slice(&listing)
+            .map_err(|error| TransferError::Manifest(error.to_string()))?;
+        let Manifest { lsn, mut parts, .. } =
+            Manifest::decode(&archive.fetch_bytes(&last.manifest.parse()?).await?)?;
+        if listing.version != VERSION
+            || listing.chain != Some(chain)
+            || listing.increments >= INCREMENTS_MAX
+            || lsn > view.at()
+        {
+            return Ok(None);
+        }
+        let source = blocking(move || Ok(PageSource::changed(view, lsn, &listing.pages)?)).await?;
+        let stored: u64 = parts.iter().map(|part| part.pages).sum();
+        if !is_worth_it(stored + source.pages(), source.listed().pages()) {
+            return Ok(None);
+        }
+        for (number, part) in parts.iter_mut().enumerate() {
+            let copy = format!("{prefix}/earlier-{number:08}.pages").parse()?;
+            if !archive.has_key_for(&part.object, &copy).await? {
+                return Ok(None);
+            }
+            archive.copy(&part.object, &copy).await?;
+            part.object = copy;
+        }
+        Ok(Some(Plan::new(
+            parts,
+            source,
+            Some(chain),
+            listing.increments + 1,
+        )))
+    }
+}
