@@ -16,7 +16,10 @@ KEY = {"pk": {"S": "one"}}
 COUNTED = "%file,%network,%fstat,read,pread64,pwrite64,writev,fsync,fdatasync,getrandom"
 IDLE_S = 2
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root may trace a running region")
+pytestmark = [
+    pytest.mark.skipif(os.getuid() != 0, reason="only root may trace a running region"),
+    pytest.mark.always("every request pays for a slip here"),
+]
 
 
 @pytest.fixture(scope="module")
