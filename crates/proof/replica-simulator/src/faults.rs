@@ -89,7 +89,7 @@ impl World {
                 self.nodes[node].disk.fail();
             }
             14 => self.flush(node),
-            15 | 16 => self.plan_power_cut(node, now_us),
+            15 | 16 => self.plan_power_cut(self.last_leader().unwrap_or(node), now_us),
             _ => {
                 self.stage.note("everything is killed");
                 for node in 0..self.nodes.len() {
@@ -98,6 +98,12 @@ impl World {
                 }
             }
         }
+    }
+
+    /// The node that last led the newest partition.
+    fn last_leader(&self) -> Option<usize> {
+        let observed = self.observed.lock().expect("no holder panics");
+        observed.leaderships.last().map(|(_, _, node)| *node)
     }
 
     /// Until the power is cut, `node` syncs slowly and reaches one follower only, which then returns last. The others must have all

@@ -131,7 +131,7 @@ fn what_is_coalesced_is_passed_over() {
 fn many_records_go_into_pages_in_several_batches() {
     let mut fixture = Fixture::small();
     fixture.append(vec![create(0)]);
-    let entries = (1..=3_000).map(|lsn| record(0, lsn, lsn % 3, bytes_at(0, "ab")));
+    let entries = (1..=3_000).map(|lsn| record(0, lsn, lsn % 1_500, bytes_at(0, "ab")));
     fixture.append(entries.collect());
     assert_eq!(fixture.coalesce(0, 2_999, 2_999), 2_999);
     let found = fixture.reopen();
@@ -153,7 +153,7 @@ fn a_discarded_page_stays_empty_when_coalescing_ends_half_way() {
     let store = fixture.store();
     store.inner.pages.damage(1, PageId(9), Lsn(3));
     let mut entries = vec![record(0, 4, 0, Change::Discard)];
-    entries.extend((5..3_000).map(|lsn| record(0, lsn, 0, Change::Mark)));
+    entries.extend((5..3_000).map(|lsn| record(0, lsn, 10 + lsn, Change::Mark)));
     entries.push(record(0, 3_000, 9, bytes_at(0, "x")));
     fixture.append(entries);
     let ended = store.coalesce(&segment(0), Lsn(3_000), &keep_from(3_000));
