@@ -102,34 +102,39 @@ impl Outgoing {
         if let Some(sender) = self.sender(group, &trip.place) {
             sender.lane.is_taken = false;
             sender.lane.free = (outcome != Outcome::Broken).then_some(trip.lane);
-            if outcome != Outcome::Confirmed {
+            if !matches!(outcome, Outcome::Confirmed(_)) {
                 sender.sent = sender.sent.min(trip.after);
                 sender.due = sender.due.max(trip.last);
                 sender.bell.notify_one();
             }
         }
         let mut rises = false;
-        if outcome == Outcome::Confirmed {
+        if let Outcome::Confirmed(scl) = outcome {
             for copy in trip.to.copies {
-                rises |= self.reached(group, copy, trip.last);
+                rises |= self.reached(group, copy, scl);
             }
         }
         rises
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
-    Confirmed,
+    /// Every copy reaches this far. That is beyond the trip if the sender's later records overtook it, and only this answer says so.
+    Confirmed(Lsn),
     /// The answer is late, or a copy has not taken everything.
     Unconfirmed,
     Broken,
 }
 
-impl Trip {
-    fn is_confirmed_by(&self, answers: &[Reached]) -> bool {
-        let has_all = |answer: &Reached| answer.as_ref().is_ok_and(|scl| *scl >= self.last);
-        answers.len() == self.to.copies.len() && answers.iter().all(has_all)
+impl Outcome {
+    /// The outcome of sending so many copies the records up to `last`.
+    fn of(answers: Vec<Reached>, copies: usize, last: Lsn) -> Outcome {
+        let reached: Vec<Lsn> = answers.into_iter().flatten().collect();
+        match reached.iter().min() {
+            Some(scl) if reached.len() == copies && *scl >= last => Outcome::Confirmed(*scl),
+            _ => Outcome::Unconfirmed,
+        }
     }
 }
 
@@ -145,14 +150,14 @@ impl Shared {
             .collect();
         for (mut trip, asked) in trips.into_iter().zip(asked.into_iter().rev()) {
             let outcome = match asked.and_then(|()| trip.lane.answer::<Vec<Reached>>(deadline)) {
-                Ok(Some(answers)) if trip.is_confirmed_by(&answers) => Outcome::Confirmed,
-                Ok(_) => Outcome::Unconfirmed,
+                Ok(Some(answers)) => Outcome::of(answers, trip.to.copies.len(), trip.last),
+                Ok(None) => Outcome::Unconfirmed,
                 Err(error) => {
                     tracing::debug!(node = %trip.place.node, %error, "a lane is broken");
                     Outcome::Broken
                 }
             };
-            if outcome == Outcome::Confirmed {
+            if matches!(outcome, Outcome::Confirmed(_)) {
                 self.sent_bytes
                     .fetch_add(trip.to.payload_bytes(), Ordering::Relaxed);
             }
@@ -163,5 +168,19 @@ impl Shared {
                 self.ring();
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::calls::SegmentError;
+
+    #[test]
+    fn an_answer_counts_as_far_as_every_copy_reaches() {
+        let beside = |other| Outcome::of(vec![Ok(Lsn(9)), other], 2, Lsn(5));
+        assert_eq!(beside(Ok(Lsn(8))), Outcome::Confirmed(Lsn(8)));
+        assert_eq!(beside(Ok(Lsn(4))), Outcome::Unconfirmed);
+        assert_eq!(beside(Err(SegmentError::Elsewhere)), Outcome::Unconfirmed);
     }
 }
