@@ -1,4 +1,4 @@
-//! What waits to be written, and its writer.
+//! The log's queue and its writer.
 //!
 //! Appends put their frames into a buffer, in the order of the calls. The thread takes the whole buffer as one batch,
 //! writes it, syncs once, and tells who waits; what arrives meanwhile is the next batch. A commit on a lane does the same on its
