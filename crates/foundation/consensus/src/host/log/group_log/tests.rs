@@ -1,5 +1,11 @@
 //! One group's log against openraft's own cases, and what this one promises beyond them.
 
+use std::fmt::Debug;
+use std::ops::RangeBounds;
+use std::time::Duration;
+
+use openraft::storage::{LogFlushed, RaftLogStorage};
+use openraft::{LogState, OptionalSend, RaftLogId, RaftLogReader};
 use quorate_seal::Cipher;
 
 use super::*;
@@ -8,7 +14,7 @@ use crate::host::faults::Faults;
 use crate::host::kept_snapshot::KeptSnapshots;
 use crate::host::machine::{Command, DurableMachine};
 use crate::host::poison::Poison;
-use crate::host::types::{LeaderId, StoredMembership};
+use crate::host::types::{LeaderId, StoredMembership, Types};
 use openraft::testing::{StoreBuilder, Suite};
 
 /// A machine that remembers its mark only.
