@@ -198,7 +198,10 @@ def test_an_older_disk_and_a_host_that_was_away_do_not_outvote_the_only_whole_co
         make_table(api, name)
     image = region.snapshot(older)
     region.kill(away)
-    make_table(api, "later")
+    # Two of the three disks will know nothing of these.
+    for number in range(4):
+        names.append(f"later{number}")
+        make_table(api, names[-1])
     for name in names:
         api.put_item(TableName=name, Item={"id": {"S": "kept"}})
     region.kill(older, whole)
@@ -207,5 +210,5 @@ def test_an_older_disk_and_a_host_that_was_away_do_not_outvote_the_only_whole_co
     region.start(*HOSTS)
     region.wait_whole()
 
-    assert "later" in dynamodb(region.through(away)).list_tables()["TableNames"]
+    assert "later0" in dynamodb(region.through(away)).list_tables()["TableNames"]
     assert [name for name in names if "kept" not in ids(api, name, ConsistentRead=True)] == []

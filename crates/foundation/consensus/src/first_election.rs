@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
+use openraft::error::Fatal;
 use openraft::raft::VoteResponse;
+use openraft::{Raft, RaftTypeConfig};
 use tokio::time::{Instant, sleep};
 
-use crate::types::VoterId;
+use crate::types::{Voter, VoterId};
 
 /// How long a majority waits for a voter that does not answer.
 const SILENT_WAIT: Duration = Duration::from_secs(3);
@@ -25,13 +27,52 @@ pub(crate) struct FirstElection(Mutex<Option<Pending>>);
 #[derive(Default)]
 struct Pending {
     first_grant: Option<Instant>,
-    /// How long to wait for each voter that was asked.
+    /// How long to wait for each other voter.
     waits: BTreeMap<VoterId, Duration>,
 }
 
 impl FirstElection {
     pub(crate) fn new(has_restarted: bool) -> FirstElection {
         FirstElection(Mutex::new(has_restarted.then(Pending::default)))
+    }
+
+    /// Names the voters to wait for: those in the log, or the `founders` if it is empty. Call it before the first election.
+    /// openraft asks each voter from a task of its own, so one may grant its vote before another is even asked.
+    pub(crate) async fn expect_voters<C>(
+        &self,
+        raft: &Raft<C>,
+        own: VoterId,
+        founders: &[Voter],
+    ) -> Result<(), Fatal<VoterId>>
+    where
+        C: RaftTypeConfig<NodeId = VoterId>,
+    {
+        let mut voters = raft
+            .with_raft_state(|state| Vec::from_iter(state.membership_state.effective().voter_ids()))
+            .await?;
+        if voters.is_empty() {
+            voters.extend(founders.iter().map(Voter::id));
+        }
+        self.expect(voters.into_iter().filter(|voter| *voter != own));
+        Ok(())
+    }
+
+    fn expect(&self, peers: impl IntoIterator<Item = VoterId>) {
+        if let Some(pending) = &mut *self.lock() {
+            pending
+                .waits
+                .extend(peers.into_iter().map(|peer| (peer, SILENT_WAIT)));
+        }
+    }
+
+    /// Whether it is the turn of a voter with a longer log. Each campaign of this one would raise the term that it has to beat.
+    pub(crate) fn stands_aside(&self) -> bool {
+        self.lock().as_ref().is_some_and(|pending| {
+            pending
+                .first_grant
+                .is_some_and(|at| at.elapsed() < AHEAD_WAIT)
+                && pending.waits.values().any(|wait| *wait == AHEAD_WAIT)
+        })
     }
 
     /// The group has a leader.
@@ -49,9 +90,6 @@ impl FirstElection {
     where
         F: Future<Output = Result<VoteResponse<VoterId>, E>>,
     {
-        if let Some(pending) = &mut *self.lock() {
-            pending.waits.entry(peer).or_insert(SILENT_WAIT);
-        }
         let mut answer = ask().await;
         // Voters often start moments apart.
         while !self.note(peer, own_last, answer.as_ref().ok()) {
@@ -121,6 +159,7 @@ mod tests {
                 last_log_id: at(index),
             })
         };
+        election.expect([2, 3]);
         let began = Instant::now();
         let second = async {
             election
@@ -129,14 +168,19 @@ mod tests {
                 .unwrap();
             began.elapsed().as_secs()
         };
-        tokio::join!(
-            second,
-            timeout(
-                AHEAD_WAIT,
-                election.request_vote(3, at(5), || answer(third))
-            )
-        )
-        .0
+        let third = async {
+            // It is asked only after the second voter has answered.
+            sleep(Duration::from_millis(5)).await;
+            let refused = election
+                .request_vote(3, at(5), || answer(third))
+                .await
+                .is_ok_and(|answer| !answer.vote_granted);
+            assert_eq!(
+                election.stands_aside(),
+                refused && election.lock().is_some()
+            );
+        };
+        tokio::join!(second, timeout(AHEAD_WAIT, third)).0
     }
 
     #[tokio::test(start_paused = true)]

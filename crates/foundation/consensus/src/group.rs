@@ -131,6 +131,10 @@ impl Group {
         let raft = Raft::new(own, Arc::new(config), network, store, applied)
             .await
             .map_err(|e| unavailable(&e))?;
+        first_election
+            .expect_voters(&raft, own, &[])
+            .await
+            .map_err(|e| unavailable(&e))?;
         Ok(Group {
             raft,
             own,

@@ -220,6 +220,7 @@ impl Site {
         let origin = Origin {
             voters: placement.first_voters.iter().map(|n| voter(*n)).collect(),
             preferred_leader: voter(placement.preferred).id(),
+            has_served: false,
         };
         let beginning = match (placement.founders.contains(&self.node), placement.split_off) {
             (false, _) => Beginning::Late,
@@ -252,6 +253,7 @@ impl Site {
         let origin = Origin {
             voters: voters.iter().map(|n| voter(*n)).collect(),
             preferred_leader: left.group().leadership().leader.unwrap_or(0),
+            has_served: false,
         };
         if let Err(why) = self
             .launch(right, partition, Beginning::Split(origin))

@@ -135,4 +135,6 @@ pub struct Origin {
     pub voters: Vec<Voter>,
     /// The one that asks for votes at once.
     pub preferred_leader: VoterId,
+    /// Whether the group is known to have had a leader. A voter without a log then lacks what another one has.
+    pub has_served: bool,
 }

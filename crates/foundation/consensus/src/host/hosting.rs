@@ -243,7 +243,7 @@ impl Host {
             for voter in &origin.voters {
                 self.hub.post(voter);
             }
-            if origin.preferred_leader == own && !cell.log.has_voted() {
+            if origin.preferred_leader == own && !origin.has_served && !cell.log.has_voted() {
                 if cell.log.is_fresh() {
                     cell.form().await?;
                 } else {
@@ -288,7 +288,8 @@ impl Host {
             follower_delay: self.config.follower_delay,
         };
         let probe = Arc::new(Probe::default());
-        let first_election = Arc::new(FirstElection::new(log.has_voted()));
+        let is_new = !log.has_voted() && !origin.as_ref().is_some_and(|origin| origin.has_served);
+        let first_election = Arc::new(FirstElection::new(!is_new));
         let network = Network {
             log: log.clone(),
             first_election: first_election.clone(),
@@ -302,8 +303,13 @@ impl Host {
         let raft = Raft::new(own, config, network, log.clone(), state_machine)
             .await
             .map_err(unavailable)?;
+        let founders = origin.as_ref().map_or(&[][..], |origin| &origin.voters);
+        first_election
+            .expect_voters(&raft, own, founders)
+            .await
+            .map_err(unavailable)?;
         let preferred = origin.as_ref().is_some_and(|o| o.preferred_leader == own);
-        let forms = preferred && !log.has_voted();
+        let forms = preferred && is_new;
         let (proposals, waiting) = mpsc::channel(PROPOSALS_WAITING_MAX);
         let cell = Arc::new(Cell::new(Parts {
             id,

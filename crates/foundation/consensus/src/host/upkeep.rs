@@ -78,7 +78,7 @@ pub(super) async fn look(hub: Arc<Hub>, poison: Arc<Poison>) {
         groups = hub.registry.len();
         skips = (groups / GROUPS_PER_SKIP).min(SKIPS_MAX);
         for cell in hub.registry.all() {
-            if cell.log.is_vote_settling(now) {
+            if cell.log.is_vote_settling(now) || cell.first_election.stands_aside() {
                 skips = 0;
                 continue;
             }

@@ -80,6 +80,7 @@ async fn a_state_that_no_entry_was_applied_to_says_what_it_stands_for() {
             })
             .to_vec(),
         preferred_leader: world.voter(0).id(),
+        has_served: false,
     };
     let started = machine.clone();
     world
@@ -91,5 +92,31 @@ async fn a_state_that_no_entry_was_applied_to_says_what_it_stands_for() {
     let mut bytes = Vec::new();
     let mark = machine.write_snapshot(&mut bytes).unwrap();
     assert_eq!(voters_at(&mark).unwrap().len(), 3);
+    world.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_founders_without_a_log_do_not_form_a_group_again_that_has_served() {
+    let mut world = World::start(3, HostConfig::default()).await;
+    let mut trio = Trio::start(&world, 7, 0).await;
+    trio.write("kept=1").await;
+    trio.until_applied(2, "kept", "1").await;
+    trio.crash(&mut world, 2).await;
+    for at in 0..2 {
+        trio.groups[at] = None;
+        trio.machines[at] = Arc::default();
+        world.wipe(at).await;
+    }
+    for at in 0..3 {
+        world.start_host(at).await;
+    }
+    for at in 0..3 {
+        let origin = Origin {
+            has_served: true,
+            ..world.origin(0)
+        };
+        trio.start_replica(&world, at, Some(origin)).await;
+    }
+    assert_eq!(trio.read("kept").await.as_deref(), Some("1"));
     world.stop().await;
 }

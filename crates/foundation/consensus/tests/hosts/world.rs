@@ -202,6 +202,7 @@ impl World {
         Origin {
             voters: self.voters(0..3),
             preferred_leader: self.voter(preferred).id(),
+            has_served: false,
         }
     }
 

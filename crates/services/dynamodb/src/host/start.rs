@@ -10,7 +10,7 @@ use crate::host::machine::{PartitionMachine, SplitDone};
 use crate::host::partition_host::{LookError, PartitionHost};
 use crate::host::replica::Replica;
 use crate::model::spec::spec_of;
-use crate::model::{PartitionNumber, PartitionRecord, ReplicaRole};
+use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaRole};
 
 impl PartitionHost {
     /// Starts a replica that the catalog places here; false when it is not time to yet.
@@ -40,6 +40,7 @@ impl PartitionHost {
         let preferred = voters.iter().find(|v| v.node == record.preferred);
         let origin = Origin {
             preferred_leader: preferred.map_or(0, Voter::id),
+            has_served: record.state != PartitionState::Creating,
             voters,
         };
         let beginning = match role {
@@ -116,6 +117,7 @@ impl PartitionHost {
             let origin = Origin {
                 voters: done.voters,
                 preferred_leader: heir.or(leader).unwrap_or(0),
+                has_served: false,
             };
             let beginning = Beginning::Split(origin);
             self.launch(done.right, partition, beginning).await
@@ -173,7 +175,7 @@ mod tests {
     use quorate_dynamo_store::{PartitionKind, TableKey};
 
     use super::*;
-    use crate::model::{HashRange, IndexNumber, PartitionState, TableNumber};
+    use crate::model::{HashRange, IndexNumber, TableNumber};
 
     fn spec(first: u64, last: u64) -> PartitionSpec {
         PartitionSpec {
