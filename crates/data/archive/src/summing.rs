@@ -1,21 +1,29 @@
 //! Size and checksum of bytes that pass by, reckoned on a thread that may be busy for a while.
 
 use bytes::Bytes;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use crate::folder::blocking;
 use crate::{ArchiveError, ObjectInfo, Sha256Sum};
 
 /// The sum over the parts so far.
-#[derive(Default)]
 pub(crate) struct Summing {
     size_bytes: u64,
-    sum: Sha256,
+    sum: Context,
+}
+
+impl Default for Summing {
+    fn default() -> Summing {
+        Summing {
+            size_bytes: 0,
+            sum: Context::new(&SHA256),
+        }
+    }
 }
 
 impl Summing {
     pub(crate) async fn add(&mut self, part: &Bytes) -> Result<(), ArchiveError> {
-        let (mut sum, bytes) = (std::mem::take(&mut self.sum), part.clone());
+        let (mut sum, bytes) = (self.sum.clone(), part.clone());
         self.sum = blocking(
             String::from("computing the checksum of a part of an object"),
             move || {
@@ -33,9 +41,10 @@ impl Summing {
     }
 
     pub(crate) fn info(&self) -> ObjectInfo {
+        let sum = <[u8; 32]>::try_from(self.sum.clone().finish().as_ref());
         ObjectInfo {
             size_bytes: self.size_bytes,
-            sha256: Sha256Sum::from(<[u8; 32]>::from(self.sum.clone().finalize())),
+            sha256: Sha256Sum::from(sum.expect("SHA-256 has 32 bytes")),
         }
     }
 }

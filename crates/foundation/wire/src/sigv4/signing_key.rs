@@ -4,8 +4,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::Mutex;
 
-use hmac::{Hmac, Mac};
-use sha2::Sha256;
+use ring::hmac::{HMAC_SHA256, Key, sign};
 
 use crate::sigv4::presented::Scope;
 
@@ -32,9 +31,8 @@ impl fmt::Debug for Secret {
 
 /// HMAC-SHA-256 of one message.
 pub(crate) fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
-    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of every length");
-    mac.update(message);
-    mac.finalize().into_bytes().into()
+    let tag = sign(&Key::new(HMAC_SHA256, key), message);
+    tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
 /// Derived signing keys by key id and scope, each with the secret that it came from: a key made again

@@ -3,7 +3,7 @@
 use http::header::HOST;
 use http::{HeaderMap, Method};
 use quorate_base::UnixMillis;
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq;
 
 use crate::error::FrontDoorError;
@@ -135,7 +135,7 @@ impl Verifier {
             "{ALGORITHM}\n{}\n{}\n{}",
             presented.signed_at.to_basic(),
             presented.scope.to_text(),
-            hex::encode(Sha256::digest(&canonical)),
+            hex::encode(digest(&SHA256, canonical.as_ref())),
         );
         let key = self.keys.derive(&presented.scope, secret);
         Ok(hex::encode(hmac(&key, to_sign.as_bytes())))
@@ -164,7 +164,7 @@ pub fn sign(
         signature: String::new(),
     };
     let body_hash =
-        claimed_hash(request, scope).unwrap_or_else(|| hex::encode(Sha256::digest(request.body)));
+        claimed_hash(request, scope).unwrap_or_else(|| hex::encode(digest(&SHA256, request.body)));
     let signature = Verifier::default().compute(request, &presented, &body_hash, secret)?;
     Ok(format!(
         "{ALGORITHM} Credential={}/{}, SignedHeaders={signed_headers}, Signature={signature}",
@@ -226,7 +226,7 @@ fn check_unsigned_headers(
 /// when it is a hash. `UNSIGNED-PAYLOAD` is a rule of object storage: here the body that came is what
 /// must have been signed, so such a signature does not match.
 fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, FrontDoorError> {
-    let computed = hex::encode(Sha256::digest(request.body));
+    let computed = hex::encode(digest(&SHA256, request.body));
     let Some(claimed) = request.headers.get(CONTENT_SHA256) else {
         return Ok(computed);
     };
