@@ -32,6 +32,14 @@ pub trait Pages: Send + Sync + 'static {
         pages.iter().map(|page| self.read(*page)).collect()
     }
 
+    /// Brings pages into the cache, if there is one that keeps them.
+    ///
+    /// # Errors
+    /// When one of them cannot be had.
+    fn prefetch(&self, _pages: &[PageId]) -> Result<(), PagesError> {
+        Ok(())
+    }
+
     /// Adds these writes to the log, as one unit and in their order, and says how far the log then reaches. It does not wait
     /// for disks. With no writes it only marks the point.
     ///

@@ -17,6 +17,8 @@ use crate::protocol::{GroupIndex, GroupSizes, Lsn, PageId, SegmentId};
 
 /// How long a segment may take before a second one is asked as well.
 const HEDGE_AFTER: Duration = Duration::from_millis(30);
+/// More for each page. A recovery reads large chunks on busy processors, and each hedge would double that work.
+const HEDGE_PER_PAGE: Duration = Duration::from_millis(1);
 /// Longest wait for one segment's answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause before all segments are tried once more.
@@ -155,6 +157,7 @@ impl Reading {
         point: ReadPoint,
     ) -> Result<Vec<Bytes>, String> {
         let mut why = String::from("no segment has everything that was written");
+        let patience = HEDGE_AFTER + HEDGE_PER_PAGE * pages.len().min(PAGES_MAX) as u32;
         let mut rest = copies.iter();
         let mut asked = tokio::task::JoinSet::new();
         let mut next = rest.next();
@@ -165,7 +168,7 @@ impl Reading {
             if asked.is_empty() {
                 return Err(why);
             }
-            let answer = tokio::time::timeout(HEDGE_AFTER, asked.join_next());
+            let answer = tokio::time::timeout(patience, asked.join_next());
             match answer.await {
                 Ok(Some(Ok((_, Ok(read))))) => return Ok(read),
                 Ok(Some(Ok((copy, Err(e))))) => {

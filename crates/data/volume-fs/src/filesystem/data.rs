@@ -43,6 +43,12 @@ impl FileSystem {
         }
     }
 
+    /// Brings the pages of these bytes into the volume's cache.
+    pub(crate) fn prefetch(&self, ino: Ino, offset: u64, len: usize) -> Result<(), FsError> {
+        let plan = self.shared.lock().plan_read(ino.0, offset, len)?;
+        Ok(self.shared.pages.prefetch(&plan.ids)?)
+    }
+
     /// Writes. With `thread`, the bytes may be a part of what that thread writes: see [`crate::hold`].
     ///
     /// # Errors

@@ -4,6 +4,7 @@ mod janitor;
 mod kernel;
 mod mount;
 mod options;
+mod prefetch;
 mod serve;
 mod support;
 mod translate;

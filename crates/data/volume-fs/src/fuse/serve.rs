@@ -17,7 +17,8 @@ use fuser::{
 
 use super::kernel::{REQUEST_BYTES_MAX, negotiate};
 use super::options::{MountOptions, MountUser};
-use super::translate::{absent, allocation, errno, ino, kind, sought, time};
+use super::prefetch::Prefetcher;
+use super::translate::{absent, allocation, empty, errno, ino, kind, sought, time};
 use super::waiting::Waiting;
 use crate::error::FsError;
 use crate::filesystem::{FileSystem, RenameHow, SetAttributes};
@@ -33,11 +34,13 @@ pub(super) struct Server {
     direct: bool,
     pub(super) user: Option<MountUser>,
     waiting: Waiting,
+    prefetcher: Prefetcher,
 }
 
 impl Server {
     pub(super) fn new(fs: Arc<FileSystem>, options: &MountOptions) -> Server {
         Server {
+            prefetcher: Prefetcher::start(&fs),
             fs,
             cached_for: options.cached_for,
             direct: options.direct,
@@ -74,13 +77,6 @@ impl Server {
             Ok(attributes) => reply.attr(&self.cached_for, &self.attr(&attributes)),
             Err(error) => reply.error(errno(&error)),
         }
-    }
-}
-
-fn empty(reply: ReplyEmpty, done: Result<(), FsError>) {
-    match done {
-        Ok(()) => reply.ok(),
-        Err(error) => reply.error(errno(&error)),
     }
 }
 
@@ -295,6 +291,7 @@ impl Filesystem for Server {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
+        self.prefetcher.note_read(ino(number), offset, size);
         let fs = self.fs.clone();
         let read = move || match fs.read(ino(number), offset, size as usize) {
             Ok(data) => reply.data(&data),

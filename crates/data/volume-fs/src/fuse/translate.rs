@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use fuser::{Errno, FileAttr, FileType, INodeNo, Request, TimeOrNow};
+use fuser::{Errno, FileAttr, FileType, INodeNo, ReplyEmpty, Request, TimeOrNow};
 use nix::libc;
 
 use crate::error::FsError;
@@ -117,5 +117,12 @@ pub(super) fn sought(whence: i32) -> Option<Seek> {
         libc::SEEK_DATA => Some(Seek::Data),
         libc::SEEK_HOLE => Some(Seek::Hole),
         _ => None,
+    }
+}
+
+pub(super) fn empty(reply: ReplyEmpty, done: Result<(), FsError>) {
+    match done {
+        Ok(()) => reply.ok(),
+        Err(error) => reply.error(errno(&error)),
     }
 }

@@ -56,10 +56,19 @@ impl SegmentStore {
             None => (Lsn(0), Bytes::new()),
         };
         let mut image = with_zeros(&bytes, segment.page_bytes);
-        for slot in slots.iter().filter(|slot| slot.header.lsn > base) {
+        // Records below the newest whole image need not be read.
+        let mut records = Vec::new();
+        for slot in slots.iter().rev().take_while(|slot| slot.header.lsn > base) {
             let Some(record) = self.record_of(segment, slot)? else {
                 return Ok(None);
             };
+            let is_whole = record.change.replaces_page();
+            records.push(record);
+            if is_whole {
+                break;
+            }
+        }
+        for record in records.iter().rev() {
             if !record.change.apply(&mut image) {
                 return Err(segment.bad_record(record.header.lsn));
             }

@@ -241,6 +241,10 @@ impl Pages for Volume {
         Ok(read.expect("as many pages as were asked for"))
     }
 
+    fn prefetch(&self, pages: &[PageId]) -> Result<(), PagesError> {
+        self.read_many(pages).map(drop)
+    }
+
     fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         self.read_pages(pages)
     }
