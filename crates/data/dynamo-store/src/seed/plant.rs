@@ -4,6 +4,7 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::time::Instant;
 
 use crate::error::StoreError;
 use crate::partition::{Described, Head, Inner, Partition, Shared, Status};
@@ -14,6 +15,9 @@ use crate::store::Store;
 
 /// A seed's file is synced this often. The log's syncs queue behind a larger one, and clients with them.
 const SYNC_EVERY_BYTES: usize = 2 << 20;
+
+/// While clients write, a seed rests so many times as long as it has worked.
+const REST_FACTOR: u32 = 2;
 
 impl Store {
     /// Makes a partition with the rows of a seed, whole and synced or not at all. Like the right half of a split it has no mark,
@@ -81,7 +85,9 @@ impl Inner {
     ) -> Result<Totals, StoreError> {
         let bounds = range_rows::bounds(spec, spec.range);
         let (mut last, mut rows, mut unsynced_bytes) = (Vec::new(), 0, 0);
+        let mut last_write = self.shared.last_write();
         for part in parts {
+            let begun = Instant::now();
             check_room(self.shared.rows.raw().path())?;
             for (key, value) in part.rows {
                 let belongs = bounds.iter().any(|(from, to)| (from..to).contains(&&key.0));
@@ -96,6 +102,9 @@ impl Inner {
                 self.shared.sync_new_files()?;
                 unsynced_bytes = 0;
             }
+            if std::mem::replace(&mut last_write, self.shared.last_write()) != last_write {
+                std::thread::sleep(begun.elapsed() * REST_FACTOR);
+            }
             match part.totals {
                 Some(totals) if totals.rows == rows => return Ok(totals),
                 Some(_) => break,
@@ -107,6 +116,11 @@ impl Inner {
 }
 
 impl Shared {
+    /// Changes with each write to any partition of the node.
+    fn last_write(&self) -> Option<u64> {
+        fjall::AbstractTree::get_highest_memtable_seqno(&self.rows.raw().tree)
+    }
+
     /// To take new files, the database stops all writes of the node while it flushes its memory and syncs the last file. Doing
     /// both before leaves little to wait for.
     fn sync_ahead(&self) -> Result<(), StoreError> {
