@@ -57,18 +57,19 @@ def test_a_volume_with_larger_groups_fails_over_and_is_cloned_and_restored(make_
     region.stop()
 
 
-def test_a_mysql_reader_with_too_many_own_pages_restarts_only_when_its_clients_have_left(make_region):
+def test_a_serverless_mysql_reader_with_too_many_own_pages_restarts_only_when_its_clients_have_left(make_region):
     region = make_region(aurora_overlay_bytes=OVERLAY_BYTES)
     region.start()
     clusters = MysqlClusters(region)
-    clusters.create("full", members=2)
+    clusters.create("full", ServerlessV2ScalingConfiguration={"MinCapacity": 2, "MaxCapacity": 2})
+    clusters.add("full", "serverless", DBInstanceClass="db.serverless")
     writer, reader = clusters.database("full"), clusters.of_instance(clusters.readers("full")[0])
 
     def own_bytes():
         return sum(file.stat().st_size for file in region.data.glob("regions/*/nodes/*/clusters/*/overlay"))
 
     def has_restarted():
-        return any("overlay is too large" in log.read_text() for log in region.data.glob("regions/*/nodes/*/node.log"))
+        return any("reader restarts" in log.read_text() for log in region.data.glob("regions/*/nodes/*/node.log"))
 
     with reader.connect() as session:
         writer.ask("create table bulky as select seq, repeat(md5(seq), 100) as body from seq_1_to_12000")

@@ -14,11 +14,12 @@ from slow_disk import slow_disk
 from harness import aurora, aws, database, faults, mysql  # type: ignore[import-not-found]
 from harness.region import OUTSIDE_TMP, Region  # type: ignore[import-not-found]
 
-from . import cluster, meter
+from . import cluster, meter, overlay
 from .loads import Pgbench, Sysbench
 from .side import BACK_S, Side
 
 USUAL = ("pair", "steady", "bulk", "reader", "failover", "both", "lone")
+FURTHER = ("single", "readers", "copies", "repair", "drop", "overlay")
 CLUSTERS = {"postgres": aurora.Clusters, "mariadb": mysql.MysqlClusters, "mysql": mysql.OwnMysqlClusters}
 
 
@@ -61,6 +62,8 @@ def measure_cluster(args: argparse.Namespace, region: Any, clusters: Any) -> Non
         with cluster.watching_reader(side, clusters):
             side.steady()
     cluster.size(side)
+    if "overlay" in args.parts:
+        overlay.measure(side, clusters)
     if "single" in args.parts:
         side.single()
     if "bulk" in args.parts:
@@ -98,15 +101,15 @@ def main() -> None:
     parser.add_argument(
         "--round-trip-us", type=int, default=0, help="between zones, over TLS; PostgreSQL only; as root"
     )
-    parser.add_argument(
-        "--parts", nargs="*", choices=(*USUAL, "single", "readers", "copies", "repair", "drop"), default=USUAL
-    )
+    parser.add_argument("--parts", nargs="*", choices=(*USUAL, *FURTHER), default=USUAL)
+    parser.add_argument("--overlay-mib", type=int, default=4096, help="`aurora_overlay_bytes`")
     parser.add_argument("--set", nargs="*", default=[], metavar="NAME=VALUE", help="parameters of the cluster")
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("told to end"))
+    settings = {"standby_replace_after_ms": BACK_S * 1000, "aurora_overlay_bytes": args.overlay_mib << 20}
     with (
         slow_disk(args.sync_us, args.round_trip_us) as wrapper,
-        closing(Region(wrapper=wrapper, below=OUTSIDE_TMP, standby_replace_after_ms=BACK_S * 1000)) as region,
+        closing(Region(wrapper=wrapper, below=OUTSIDE_TMP, **settings)) as region,
     ):
         region.start()
         clusters = CLUSTERS[args.engine](region)

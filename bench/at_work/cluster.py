@@ -55,8 +55,7 @@ def watching_reader(side: Side, clusters: Any) -> Iterator[None]:
                 except reader.ERRORS:
                     return "its session was cut"
                 lags.append(1e3 * (time.monotonic() - committed))
-                overlays = side.region.data.glob("regions/*/nodes/*/clusters/*/overlay")
-                overlay_mb = max([overlay_mb, *(file.stat().st_blocks * 512 / 1e6 for file in overlays)])
+                overlay_mb = max(overlay_mb, meter.overlays_mb(side.region.data))
         lags.sort()
         p50, p99 = (lags[len(lags) * percent // 100] for percent in (50, 99))
         return f"lag p50 {p50:.0f} ms, p99 {p99:.0f} ms; own pages {overlay_mb:.0f} MB at most"

@@ -1,5 +1,6 @@
 """What a piece of work costs the machine: time, bytes that reach the disk, and processor time by program."""
 
+import contextlib
 import os
 import subprocess
 import time
@@ -73,3 +74,13 @@ def processor_ms() -> Counter[str]:
 def largest_mb(wanted: str) -> float:
     """The resident memory of the largest such process."""
     return max(int(fields[21]) for part, _, fields in processes() if part == wanted) * os.sysconf("SC_PAGESIZE") / 1e6
+
+
+def overlays_mb(data: Path) -> float:
+    blocks = 0
+    for pattern in ("overlay", "second/overlay"):
+        for file in data.glob(f"regions/*/nodes/*/clusters/*/{pattern}"):
+            # An engine may end just now.
+            with contextlib.suppress(FileNotFoundError):
+                blocks += file.stat().st_blocks
+    return blocks * 512 / 1e6

@@ -166,6 +166,7 @@ pub(crate) fn aurora_agent(
         identity: folder.join("identity"),
         cache_bytes: config.aurora_cache_bytes,
         overlay_bytes_max: config.aurora_overlay_bytes,
+        drain_time: Duration::from_millis(config.aurora_drain_ms),
     };
     let (rds, segments, caller) = (rds.clone(), segments.clone(), own.caller.clone());
     let host = quorate_aurora::agent::AuroraHost::new(agent, rds, segments, caller, archive);

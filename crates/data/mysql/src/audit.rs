@@ -29,7 +29,7 @@ pub async fn set_audit(
     };
     let install = "INSTALL PLUGIN IF NOT EXISTS server_audit SONAME 'server_audit'";
     server.run(DOING, install).await?;
-    let file = EngineLog::Audit.below(server.paths().root());
+    let file = EngineLog::Audit.below(server.paths().home());
     let file = literal(&file.to_string_lossy())?;
     server
         .run(

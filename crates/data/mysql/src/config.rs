@@ -219,11 +219,11 @@ impl MysqlConfig {
             ("server_id", self.server_id.to_string()),
             (
                 "slow_query_log_file",
-                path(&EngineLog::SlowQuery.below(paths.root())),
+                path(&EngineLog::SlowQuery.below(paths.home())),
             ),
             (
                 "general_log_file",
-                path(&EngineLog::General.below(paths.root())),
+                path(&EngineLog::General.below(paths.home())),
             ),
             ("ssl_ca", path(&tls.ca)),
             ("ssl_cert", path(&tls.cert)),

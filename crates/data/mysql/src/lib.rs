@@ -53,6 +53,7 @@ mod sql;
 mod standby;
 mod standing;
 mod still;
+mod succession;
 mod temporary;
 mod time_zones;
 mod tools;

@@ -59,6 +59,8 @@ pub(crate) fn any_table_file(
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlPaths {
     folder: EngineFolder,
+    /// The folder with its certificates and logs.
+    home: EngineFolder,
 }
 
 impl MysqlPaths {
@@ -69,7 +71,25 @@ impl MysqlPaths {
     /// too long.
     pub fn new(root: &Path, account: &EngineAccount) -> Result<MysqlPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
-        Ok(MysqlPaths { folder })
+        Ok(MysqlPaths {
+            home: folder.clone(),
+            folder,
+        })
+    }
+
+    /// The layout of a server at `root`, inside this folder, which shares the certificates and logs.
+    ///
+    /// # Errors
+    /// As [`MysqlPaths::new`].
+    pub fn inner(self, root: &Path, account: &EngineAccount) -> Result<MysqlPaths, EngineError> {
+        Ok(MysqlPaths {
+            home: self.home,
+            ..MysqlPaths::new(root, account)?
+        })
+    }
+
+    pub(crate) fn home(&self) -> &Path {
+        self.home.root()
     }
 
     pub(crate) fn folder(&self) -> &EngineFolder {
@@ -128,7 +148,7 @@ impl MysqlPaths {
     /// The server's log.
     #[must_use]
     pub fn log(&self) -> PathBuf {
-        EngineLog::Mariadb.below(self.root())
+        EngineLog::Mariadb.below(self.home())
     }
 
     /// The server's Unix socket.
@@ -140,13 +160,13 @@ impl MysqlPaths {
     /// What the server shows to its clients.
     #[must_use]
     pub fn server_tls(&self) -> TlsFiles {
-        self.folder.sql_server_tls()
+        self.home.sql_server_tls()
     }
 
     /// What this member shows to the server that it follows.
     #[must_use]
     pub fn client_tls(&self) -> TlsFiles {
-        self.folder.tls("client")
+        self.home.tls("client")
     }
 
     /// Makes the folders, owned by `account`, and checks that it can reach them.

@@ -37,7 +37,7 @@ impl MysqlHost {
     /// The programs' view of the file system: of the host the member's folder, its socket's, and what servers get beside
     /// their installations.
     pub(crate) fn view(&self, paths: &MysqlPaths) -> View {
-        let [folder, socket] = paths.folder().shown();
+        let (folder, socket) = (paths.home(), paths.folder().socket());
         let MysqlInstall {
             place,
             server,

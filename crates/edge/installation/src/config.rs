@@ -154,6 +154,8 @@ pub struct Config {
     pub aurora_cache_bytes: usize,
     /// Bytes of its own pages with which a reader of Aurora's begins again over a newer view of the volume.
     pub aurora_overlay_bytes: u64,
+    /// How long idle sessions may stay on the replaced engine of an Aurora MySQL reader.
+    pub aurora_drain_ms: u64,
     /// Bytes of pages that one trial restore of an Aurora cluster compares. Trials go through a larger volume in turns.
     pub aurora_trial_bytes: u64,
     /// Where snapshots and backups are kept: `folder = "/srv/quorate"`, or a table `[archive.s3]`. Without one it is the
@@ -247,6 +249,7 @@ impl Default for Config {
             aurora_group_bytes: 10 << 30,
             aurora_cache_bytes: 256 << 20,
             aurora_overlay_bytes: 4 << 30,
+            aurora_drain_ms: 3_600_000,
             aurora_trial_bytes: 4 << 30,
             archive: None,
             file: None,

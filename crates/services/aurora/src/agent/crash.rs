@@ -13,7 +13,7 @@ const TAKE_WITHIN: Duration = Duration::from_secs(5);
 impl Member {
     /// Carries out an order that was left; whether there was one.
     pub(super) async fn crash_on_order(&mut self) -> bool {
-        let data = self.paths.data();
+        let data = self.mountpoint(self.slot);
         let taking = tokio::task::spawn_blocking(move || take(&data));
         let order = match tokio::time::timeout(TAKE_WITHIN, taking).await {
             Ok(taken) => taken.expect("taking an order does not panic"),

@@ -60,7 +60,8 @@ impl Driven for Member {
             let cluster = look.cluster();
             let needs_polls = cluster.scaling_of(look.member()).is_some()
                 || cluster.followed().is_some()
-                || cluster.settings.iam_authentication;
+                || cluster.settings.iam_authentication
+                || self.succession.is_under_way();
             if cluster.status == ClusterStatus::Available && !needs_polls {
                 return Ok(Progress::Idle);
             }

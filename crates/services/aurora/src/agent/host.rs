@@ -36,6 +36,8 @@ pub struct AuroraConfig {
     pub cache_bytes: usize,
     /// Bytes of its own pages with which a reader begins again over a newer view.
     pub overlay_bytes_max: u64,
+    /// How long idle sessions may stay on a reader's replaced engine.
+    pub drain_time: Duration,
 }
 
 /// The agent's surroundings.
@@ -49,7 +51,7 @@ pub struct AuroraHost {
     pub(super) archive: Option<Archive>,
     /// Names this run of the agent.
     pub(super) run: u64,
-    /// The mounts that run here, by the member's resource id.
+    /// The mounts that run here, by `Slot::name`.
     pub(super) mounts: Mutex<BTreeMap<String, MountHandle>>,
 }
 

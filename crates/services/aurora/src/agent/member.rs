@@ -1,6 +1,5 @@
 //! One member as its agent holds it: mount, engine, and what was noticed of both.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_base::{Epoch, UnixMillis};
@@ -22,11 +21,13 @@ use crate::agent::mount::{MountProcess, MountState};
 use crate::agent::moving::Moving;
 use crate::agent::opened;
 use crate::agent::serverless::Meter;
+use crate::agent::slot::Slot;
 use crate::agent::storage::StorageWatch;
+use crate::agent::succession::Succession;
 use crate::decide::member::{EngineFacts, MemberFacts, MountFacts};
 
 /// How long an engine may take to stop in order.
-const STOP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
+pub(super) const STOP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 /// Pause before the next mount after one that ended by itself, or that no engine started over.
 const REST: std::time::Duration = std::time::Duration::from_secs(1);
 
@@ -48,6 +49,9 @@ pub(super) struct Member {
     pub(super) certificates: Certificates,
     pub(super) mount: Option<Mount>,
     pub(super) engine: Option<Engine>,
+    /// Where those two lie.
+    pub(super) slot: Slot,
+    pub(super) succession: Succession,
     /// The way to a source in another region.
     pub(super) relay: Option<Relay>,
     /// The replication slot of a writer that follows a DB instance.
@@ -70,7 +74,7 @@ pub(super) struct Member {
     pub(super) silent_since: Option<Instant>,
     /// Since when a reader that is about to start has waited for the writer's checkpoint.
     pub(super) awaits_checkpoint_since: Option<Instant>,
-    quota: Option<Quota>,
+    pub(super) quota: Option<Quota>,
     /// Set while a serverless engine runs.
     pub(super) meter: Option<Meter>,
     /// The look that found it asleep.
@@ -115,6 +119,8 @@ impl Member {
             paths,
             mount: None,
             engine: None,
+            slot: Slot::First,
+            succession: Succession::default(),
             relay: None,
             source_slot: None,
             crashed: false,
@@ -147,11 +153,6 @@ impl Member {
                 detail: None,
             },
         })
-    }
-
-    /// The file that takes what a reader writes itself.
-    pub(super) fn overlay(&self) -> PathBuf {
-        self.paths.root().join("overlay")
     }
 
     pub(super) fn mount_state(&self) -> Option<MountState> {
@@ -292,6 +293,7 @@ impl Member {
 
     /// Ends the engine so that it starts again. A reader whose files have moved on needs a new view for that.
     pub(super) async fn end_for_restart(&mut self) {
+        self.end_sibling().await;
         if self.follows_volume() {
             self.end_all(Stop::InOrder).await;
         } else {
@@ -322,7 +324,9 @@ impl Member {
     }
 
     async fn end_files(&mut self) {
-        self.host.mounts().remove(&self.resource_id);
+        self.host
+            .mounts()
+            .remove(&self.slot.name(&self.resource_id));
         if let Some(mount) = self.mount.take() {
             mount.process.end().await;
         }
@@ -330,6 +334,8 @@ impl Member {
 
     /// Ends engine and mount.
     pub(super) async fn end_all(&mut self, how: Stop) {
+        self.end_sibling().await;
+        self.succession = Succession::default();
         let serves_files = self
             .mount_state()
             .is_some_and(|state| state.ended.is_none());

@@ -21,7 +21,7 @@ use crate::agent::member::Member;
 use crate::agent::writer::forget_slots;
 
 /// How long a reader may be without a stream from a writer that serves before it is made anew.
-const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Member {
     /// Starts an engine over the view. Where none starts, the next one gets another view: segments that were restarted
@@ -73,6 +73,9 @@ impl Member {
         {
             return Ok(Progress::Done);
         }
+        if self.keep_succession(look, &server).await {
+            return Ok(Progress::Done);
+        }
         self.is_current |= following.streams;
         if following.lag_ms != Some(0) {
             server.cluster.end_blockers().await?;
@@ -87,6 +90,7 @@ impl Member {
             return Ok(Progress::Done);
         }
         if self.is_overlay_full()
+            && !self.can_have_successor(look, &server).await?
             && !self.stays_for_clients(&server).await?
             && self.leave_for_a_newer_view(look).await?
         {
@@ -133,10 +137,17 @@ impl Member {
 
     /// Tells the catalog that it answers, and keeps its parameters.
     async fn keep_reading(&mut self, look: &Look, server: &Server) -> Result<Progress, StepError> {
-        if !look.cluster().runs(look.member()) {
-            let address = server.sql.address().await;
+        let address = server.sql.address().await;
+        let draining = self.succession.draining();
+        let member = look.member();
+        if !look.cluster().runs(member)
+            || member.address != Some(address)
+            || member.draining != draining
+        {
             look.change(&self.host, |cluster, at| {
-                records::reader_runs(cluster, at, address)
+                let mut record = records::reader_runs(cluster, at, address)?;
+                record.members.get_mut(at.member)?.draining = draining;
+                Some(record)
             })
             .await?;
             return Ok(Progress::Done);
@@ -154,9 +165,12 @@ impl Member {
 
     /// Sessions go first while the disk has room. Own pages never outgrow the reader's files.
     async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
-        let has_room = disk_of(self.paths.root())
-            .is_some_and(|disk| disk.has_room_to_lead() && disk.free_bytes > self.overlay_bytes());
-        Ok(has_room && server.cluster.has_clients().await?)
+        Ok(self.has_disk_room() && server.cluster.has_clients().await?)
+    }
+
+    pub(super) fn has_disk_room(&self) -> bool {
+        disk_of(self.paths.root())
+            .is_some_and(|disk| disk.has_room_to_lead() && disk.free_bytes > self.overlay_bytes())
     }
 
     /// A reader whose own pages take much room begins again over a newer view, which has them. One after the other does, for

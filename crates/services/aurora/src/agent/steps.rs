@@ -21,6 +21,7 @@ use crate::agent::member::{Member, Mount};
 use crate::agent::mount::MountProcess;
 use crate::agent::moving::Moving;
 use crate::agent::opened;
+use crate::agent::slot::Slot;
 use crate::decide::member::MemberStep;
 use crate::mount::{MountMode, MountSpec};
 
@@ -101,6 +102,7 @@ impl Member {
         self.end_all(Stop::AtOnce).await;
         // An earlier life of this node may have left one.
         take_away(&self.paths.data());
+        self.clear_slot(Slot::Second);
         self.paths.remove_all()?;
         let key = AuroraMemberReport::key(&self.resource_id);
         self.host.base.lease.observe(&key, None);
@@ -159,7 +161,7 @@ impl Member {
         let alone = !look.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
-            overlay: self.overlay(),
+            overlay: self.overlay(Slot::First),
             alone,
             // The writer of a replica cluster never ends its recovery, so its pages may go back at any time.
             follows: look.engine().shares_files() && !alone && look.cluster().replicates.is_none(),
@@ -186,8 +188,21 @@ impl Member {
         at: Option<quorate_base::Epoch>,
     ) -> Result<(), StepError> {
         self.tell_state(look, AuroraEngineState::Mounting, None);
+        self.clear_slot(Slot::Second);
+        self.slot = Slot::First;
+        self.mount = Some(self.spawn_mount(look, mode, at, self.slot).await?);
+        Ok(())
+    }
+
+    pub(super) async fn spawn_mount(
+        &self,
+        look: &Look,
+        mode: MountMode,
+        at: Option<quorate_base::Epoch>,
+        slot: Slot,
+    ) -> Result<Mount, StepError> {
         let base = &self.host.base;
-        let mountpoint = self.paths.data();
+        let mountpoint = self.mountpoint(slot);
         // An earlier life of this node may have left one.
         take_away(&mountpoint);
         std::fs::create_dir_all(&mountpoint)
@@ -213,13 +228,14 @@ impl Member {
             state: process.state(),
             told: Arc::new(Mutex::new(Some(layout))),
         };
-        self.host.mounts().insert(self.resource_id.clone(), handle);
-        self.mount = Some(Mount {
+        self.host
+            .mounts()
+            .insert(slot.name(&self.resource_id), handle);
+        Ok(Mount {
             process,
             at,
             moving,
-        });
-        Ok(())
+        })
     }
 
     async fn initialize(&mut self, look: &Look) -> Result<Progress, StepError> {
@@ -247,7 +263,7 @@ impl Member {
     pub(super) async fn start_engine(&mut self, look: &Look, part: Part) -> Result<(), StepError> {
         self.tell_state(look, AuroraEngineState::Starting, None);
         let listen = listen_address(&self.host.base, look.member().address)?;
-        let engine = self.launch(look, listen, part).await?;
+        let engine = self.launch(look, listen, part, self.slot).await?;
         let is_beside_writer = matches!(part, Part::Reads(Some(_)));
         let ready = tokio::select! {
             ready = engine.server.sql.wait_ready(START_TIMEOUT) => ready,

@@ -11,6 +11,7 @@ pub mod pause;
 pub mod quorum;
 pub mod repair;
 pub mod segments;
+pub mod succession;
 pub mod transfer;
 pub mod trial;
 pub mod writer;

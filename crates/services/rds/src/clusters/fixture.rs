@@ -58,6 +58,7 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         tags: Vec::new(),
         parameters_applied: ParametersApplied::default(),
         pause: None,
+        draining: None,
         recorded: Recorded::default(),
     }
 }

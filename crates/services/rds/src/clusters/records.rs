@@ -124,6 +124,7 @@ fn running(cluster: &Cluster, at: &At<'_>, address: SocketAddr) -> Option<Cluste
         return None;
     }
     member.address = Some(address);
+    member.draining = None;
     member.following = Some(at.epoch);
     set_state(member, MemberState::Running, at.now);
     Some(record)

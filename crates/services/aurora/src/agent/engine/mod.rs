@@ -7,5 +7,5 @@ mod mysql;
 mod postgres;
 mod server;
 
-use server::{ClusterEngine, ClusterServer, Launch, limits};
+use server::{ClusterEngine, ClusterServer, Launch, ReplaceableServer, limits};
 pub(super) use server::{Engine, Following, Part, Server, SharingServer, Stop};

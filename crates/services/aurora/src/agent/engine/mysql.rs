@@ -27,7 +27,9 @@ use quorate_rds::clusters::parameters::MemberParameters;
 use quorate_region::EngineIssuer;
 use tokio::time::Instant;
 
-use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, limits};
+use super::{
+    ClusterEngine, ClusterServer, Following, Launch, Part, ReplaceableServer, Server, limits,
+};
 use crate::agent::lags::Lags;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
@@ -89,6 +91,7 @@ impl ClusterEngine for Mysql {
         Ok((
             Server {
                 sql: server.running.clone(),
+                replaceable: Some(server.clone()),
                 cluster: server,
                 sharing: None,
             },
@@ -113,11 +116,11 @@ impl ClusterServer for ClusterMysql {
 
     async fn give_parameters(
         &self,
-        member: &Member,
+        _member: &Member,
         _look: &Look,
         wanted: MemberParameters,
     ) -> Result<(), StepError> {
-        let settings = with_table_names(&member.paths.data(), wanted.settings)?;
+        let settings = with_table_names(&self.running.paths().data(), wanted.settings)?;
         Ok(self.running.set_parameters(settings).await?)
     }
 
@@ -188,6 +191,21 @@ impl ClusterServer for ClusterMysql {
     }
 }
 
+#[async_trait]
+impl ReplaceableServer for ClusterMysql {
+    async fn applied(&self) -> Result<String, EngineError> {
+        self.running.applied_gtids().await
+    }
+
+    async fn reaches(&self, applied: &str, within: Duration) -> Result<bool, EngineError> {
+        self.running.reaches(applied, within).await
+    }
+
+    async fn end_idle_sessions(&self) -> Result<(), EngineError> {
+        self.running.end_idle_sessions().await
+    }
+}
+
 impl Member {
     async fn make_mysql_files(&self, look: &Look) -> Result<(), StepError> {
         let (host, paths) = (self.mysql(look)?, self.mysql_paths()?);
@@ -211,11 +229,12 @@ impl Member {
         host: MysqlHost,
         launch: Launch,
     ) -> Result<Arc<ClusterMysql>, StepError> {
-        let paths = self.mysql_paths()?;
+        let folder = launch.slot.folder(self.paths.root());
+        let paths = self.mysql_paths()?.inner(&folder, &host.account)?;
         let parameters = with_table_names(&paths.data(), launch.parameters.settings)?;
         let config = MysqlConfig {
             listen: launch.listen,
-            server_id: server_id(&self.resource_id),
+            server_id: server_id(&launch.slot.name(&self.resource_id)),
             parameters,
             role: match launch.part {
                 Part::Writes | Part::Replicates(_) => {

@@ -98,6 +98,7 @@ impl ClusterEngine for Postgres {
             Server {
                 sql: server.clone(),
                 sharing: Some(server.clone()),
+                replaceable: None,
                 cluster: server,
             },
             version,

@@ -20,6 +20,7 @@ use super::postgres::Postgres;
 use crate::agent::checkpoints::Checkpoints;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
+use crate::agent::slot::Slot;
 use crate::decide::checkpoint::Backlog;
 
 /// The running engine of a member.
@@ -45,6 +46,19 @@ pub(in crate::agent) struct Server {
     pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
     /// Those of an engine whose readers share the writer's files.
     pub(in crate::agent) sharing: Option<Arc<dyn SharingServer>>,
+    /// Those of an engine whose readers do not.
+    pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableServer>>,
+}
+
+/// A running reader that needs a successor to get a newer view.
+#[async_trait]
+pub(in crate::agent) trait ReplaceableServer: Send + Sync {
+    /// How far it has applied the writer's log.
+    async fn applied(&self) -> Result<String, EngineError>;
+    /// Whether it gets that far in time.
+    async fn reaches(&self, applied: &str, within: Duration) -> Result<bool, EngineError>;
+    /// Closes the sessions that are between transactions.
+    async fn end_idle_sessions(&self) -> Result<(), EngineError>;
 }
 
 /// A running server of an engine whose readers repeat the writer's changes block by block.
@@ -167,6 +181,7 @@ pub(in crate::agent) struct Launch {
     pub(super) listen: SocketAddr,
     pub(super) parameters: MemberParameters,
     pub(super) part: Part,
+    pub(super) slot: Slot,
 }
 
 /// The role of an engine.
@@ -227,6 +242,7 @@ impl Member {
         look: &Look,
         listen: SocketAddr,
         part: Part,
+        slot: Slot,
     ) -> Result<Engine, StepError> {
         let digest = look.parameters()?.digest;
         let parameters = look.parameters_without(&self.withheld.names(&digest))?;
@@ -234,6 +250,7 @@ impl Member {
             listen,
             parameters,
             part,
+            slot,
         };
         let recorded = &look.cluster().settings.engine_version;
         let (server, runs) = look.engine().launch(self, look, launch).await?;

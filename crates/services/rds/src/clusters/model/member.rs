@@ -67,6 +67,9 @@ pub struct ClusterMember {
     /// Set while a serverless member is paused or resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pause: Option<Pause>,
+    /// Where a reader's former engine listens while it finishes its sessions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub draining: Option<SocketAddr>,
 }
 
 /// Changes of a member that were accepted and are not in force (`PendingModifiedValues`).

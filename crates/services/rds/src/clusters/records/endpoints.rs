@@ -132,12 +132,16 @@ pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Rou
 #[must_use]
 pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
     let endpoint = |Route { at, epoch, members }| {
-        let [targets, draining] = [false, true].map(|is_paused| {
+        let [targets, mut draining] = [false, true].map(|is_paused| {
             let chosen = members
                 .iter()
                 .filter(|name| cluster.members[**name].is_paused() == is_paused);
             Vec::from_iter(chosen.filter_map(|name| target(cluster, name)))
         });
+        let serving = members
+            .iter()
+            .filter(|name| target(cluster, name).is_some());
+        draining.extend(serving.filter_map(|name| cluster.members[*name].draining));
         // Direct connections are cut all together, so none is made beside a server that is about to go.
         let direct = draining.is_empty();
         Endpoint {

@@ -143,6 +143,7 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         tags,
         parameters_applied: ParametersApplied::default(),
         pause: None,
+        draining: None,
         // The table sets these.
         class: String::new(),
         promotion_tier: 0,

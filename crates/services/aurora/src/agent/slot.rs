@@ -1,0 +1,66 @@
+//! The two places in a member's folder for a mount and its engine. Only a reader with a successor uses the second.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use quorate_engines::remove_leftovers;
+use quorate_volume_fs::fuse::take_away;
+
+use crate::agent::member::Member;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Slot {
+    First,
+    Second,
+}
+
+impl Slot {
+    pub(super) fn other(self) -> Slot {
+        match self {
+            Slot::First => Slot::Second,
+            Slot::Second => Slot::First,
+        }
+    }
+
+    /// Tells its mount and its engine from all others. A writer drops a follower when another one comes with the same id.
+    pub(super) fn name(self, resource_id: &str) -> String {
+        match self {
+            Slot::First => resource_id.to_owned(),
+            Slot::Second => format!("{resource_id}/second"),
+        }
+    }
+
+    pub(super) fn folder(self, member: &Path) -> PathBuf {
+        match self {
+            Slot::First => member.to_owned(),
+            Slot::Second => member.join("second"),
+        }
+    }
+}
+
+impl Member {
+    pub(super) fn mountpoint(&self, slot: Slot) -> PathBuf {
+        slot.folder(self.paths.root()).join("data")
+    }
+
+    /// The file that takes what a reader writes itself.
+    pub(super) fn overlay(&self, slot: Slot) -> PathBuf {
+        slot.folder(self.paths.root()).join("overlay")
+    }
+
+    /// Removes what an ended mount and its engine have left, also in an earlier run of this node.
+    pub(super) fn clear_slot(&self, slot: Slot) {
+        let folder = slot.folder(self.paths.root());
+        if !folder.exists() {
+            return;
+        }
+        take_away(&self.mountpoint(slot));
+        let removed = remove_leftovers(&folder, &self.host.base.account)
+            .and_then(|()| std::fs::remove_file(self.overlay(slot)));
+        if let Err(error) = removed
+            && error.kind() != ErrorKind::NotFound
+        {
+            tracing::warn!(resource = %self.resource_id, %error, "the files of a former reader cannot be removed");
+        }
+    }
+}

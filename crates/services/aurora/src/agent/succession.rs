@@ -1,0 +1,330 @@
+//! A MySQL reader gets a newer view from a second engine, and keeps its sessions (`docs/design/aurora-successors.md`).
+//!
+//! Invariant: the failure of the second engine, be it the successor or the former one, never reaches the serving one.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use quorate_engines::{EngineError, HostUsage, MemberPaths};
+use quorate_rds::agent::{Quota, StepError, listen_address};
+
+use crate::agent::engine::{Engine, Part, Server, Stop};
+use crate::agent::look::Look;
+use crate::agent::member::{Member, Mount, STOP_TIMEOUT};
+use crate::agent::reader::{STREAM_TIMEOUT, address_of_writer};
+use crate::decide::succession::{
+    Drain, DrainFacts, SuccessorFacts, decide_drain, is_successor_due,
+};
+use crate::mount::MountMode;
+
+/// A successor that has not caught up by then is given up.
+const READY_WITHIN: Duration = Duration::from_secs(600);
+/// A successor may be this far behind the engine that it replaces.
+const BEHIND_MAX: Duration = Duration::from_millis(100);
+/// The free memory that a successor and its mount need, as a multiple of the serving engine's.
+const MEMORY_MARGIN: f64 = 1.5;
+/// A second engine that hangs holds up the driver, and so a failover, no longer than this.
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(super) struct Succession {
+    sibling: Option<Sibling>,
+    failed_at: Option<Instant>,
+    /// The size of the serving engine's overlay when it took over.
+    first_bytes: u64,
+}
+
+/// The mount and the engine in the slot that gets no new connections.
+struct Sibling {
+    mount: Mount,
+    engine: Option<Engine>,
+    stage: Stage,
+    since: Instant,
+}
+
+enum Stage {
+    Mounting,
+    Recovering(JoinSet<Result<(), EngineError>>),
+    CatchingUp,
+    Draining {
+        address: SocketAddr,
+        streamed_at: Instant,
+        _quota: Option<Quota>,
+    },
+}
+
+impl Succession {
+    pub(super) fn is_under_way(&self) -> bool {
+        self.sibling.is_some()
+    }
+
+    /// Where the former engine listens, while it has sessions.
+    pub(super) fn draining(&self) -> Option<SocketAddr> {
+        match self.sibling.as_ref()?.stage {
+            Stage::Draining { address, .. } => Some(address),
+            _ => None,
+        }
+    }
+}
+
+impl Sibling {
+    fn check_alive(&self) -> Result<(), StepError> {
+        let exit = self
+            .engine
+            .as_ref()
+            .and_then(|engine| engine.server.process().exit());
+        let ended = self.mount.process.state().borrow().ended.clone();
+        match ended.or(exit.map(|exit| format!("it has exited: {exit:?}"))) {
+            Some(why) => Err(StepError::Host(why)),
+            None => Ok(()),
+        }
+    }
+
+    fn server(&self) -> Server {
+        self.engine
+            .as_ref()
+            .expect("it is past mounting")
+            .server
+            .clone()
+    }
+}
+
+impl Member {
+    /// Begins a succession that is due, or takes the next step of one. True if another engine serves now.
+    pub(super) async fn keep_succession(&mut self, look: &Look, serving: &Server) -> bool {
+        let slot = self.slot;
+        let result = match self.succession.sibling.take() {
+            None => self.mount_successor(look, serving).await,
+            Some(mut sibling) => {
+                let goes_on = self.advance(look, serving, &mut sibling).await;
+                self.succession.sibling = Some(sibling);
+                if !matches!(goes_on, Ok(true)) {
+                    self.end_sibling().await;
+                }
+                goes_on.map(drop)
+            }
+        };
+        if let Err(error) = result {
+            tracing::warn!(member = %look.name(), %error, "the reader's second engine has failed");
+            self.succession.failed_at = Some(Instant::now());
+        }
+        self.slot != slot
+    }
+
+    /// Whether a full overlay is left to a successor. A serverless member's capacity has no room for two engines.
+    pub(super) async fn can_have_successor(
+        &self,
+        look: &Look,
+        serving: &Server,
+    ) -> Result<bool, EngineError> {
+        if serving.replaceable.is_none()
+            || look.cluster().scaling_of(look.member()).is_some()
+            || !self.has_disk_room()
+        {
+            return Ok(false);
+        }
+        Ok(self.succession.is_under_way() || has_memory_for_another(serving).await?)
+    }
+
+    async fn mount_successor(&mut self, look: &Look, serving: &Server) -> Result<(), StepError> {
+        let facts = SuccessorFacts {
+            overlay_bytes: self.overlay_bytes(),
+            first_bytes: self.succession.first_bytes,
+            bytes_max: self.host.config.overlay_bytes_max,
+            since_failure: self.succession.failed_at.map(|at| at.elapsed()),
+        };
+        if !is_successor_due(facts)
+            || !look.cluster().writer_runs()
+            || !self.can_have_successor(look, serving).await?
+        {
+            return Ok(());
+        }
+        tracing::info!(member = %look.name(), bytes = facts.overlay_bytes, "the reader's overlay is too large: a successor starts");
+        let slot = self.slot.other();
+        let account = &self.host.base.account;
+        MemberPaths::new(&slot.folder(self.paths.root()), account)?.prepare(account)?;
+        let mode = MountMode::Reader {
+            view: rand::random(),
+            overlay: self.overlay(slot),
+            alone: false,
+            follows: false,
+        };
+        self.succession.sibling = Some(Sibling {
+            mount: self.spawn_mount(look, mode, None, slot).await?,
+            engine: None,
+            stage: Stage::Mounting,
+            since: Instant::now(),
+        });
+        Ok(())
+    }
+
+    /// False once the sibling is not needed any more.
+    async fn advance(
+        &mut self,
+        look: &Look,
+        serving: &Server,
+        sibling: &mut Sibling,
+    ) -> Result<bool, StepError> {
+        sibling.check_alive()?;
+        match &mut sibling.stage {
+            Stage::Draining { .. } => return self.drain(look, sibling).await,
+            _ if sibling.since.elapsed() > READY_WITHIN => {
+                return Err(StepError::Host(String::from("it does not catch up")));
+            }
+            Stage::Mounting => self.launch_successor(look, sibling).await?,
+            Stage::Recovering(waiting) => {
+                if let Some(ready) = waiting.try_join_next() {
+                    ready.expect("waiting does not panic")?;
+                    sibling.stage = Stage::CatchingUp;
+                }
+            }
+            Stage::CatchingUp => {
+                let successor = sibling.server();
+                let caught_up = async {
+                    Ok(self.keep_following(look, &successor).await?
+                        && has_reached(&successor, serving).await?)
+                };
+                if poll(caught_up).await == Some(true) {
+                    self.switch_to(look, sibling).await;
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    async fn launch_successor(&self, look: &Look, sibling: &mut Sibling) -> Result<(), StepError> {
+        if sibling.mount.process.state().borrow().mounted.is_none() {
+            return Ok(());
+        }
+        let listen = listen_address(&self.host.base, None)?;
+        let part = Part::Reads(address_of_writer(look.cluster()));
+        let engine = self.launch(look, listen, part, self.slot.other()).await?;
+        let sql = engine.server.sql.clone();
+        let mut waiting = JoinSet::new();
+        waiting.spawn(async move { sql.wait_ready(READY_WITHIN).await });
+        sibling.engine = Some(engine);
+        sibling.stage = Stage::Recovering(waiting);
+        Ok(())
+    }
+
+    /// Whether the sibling's engine streams the writer's log.
+    async fn keep_following(&self, look: &Look, server: &Server) -> Result<bool, StepError> {
+        if let Some(writer) = address_of_writer(look.cluster()) {
+            server.cluster.keep_source(self, writer).await?;
+        }
+        let following = server.cluster.following().await?;
+        if following.lag_ms != Some(0) {
+            server.cluster.end_blockers().await?;
+        }
+        server.cluster.keep_lags(self, look).await?;
+        Ok(following.streams)
+    }
+
+    /// The two change places. The next round tells the catalog, and so the endpoints.
+    async fn switch_to(&mut self, look: &Look, sibling: &mut Sibling) {
+        tracing::info!(member = %look.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
+        let successor = std::mem::replace(&mut sibling.engine, self.engine.take());
+        std::mem::swap(
+            self.mount.as_mut().expect("a reader serves"),
+            &mut sibling.mount,
+        );
+        sibling.since = Instant::now();
+        sibling.stage = Stage::Draining {
+            address: sibling.server().sql.address().await,
+            streamed_at: sibling.since,
+            _quota: self.quota.take(),
+        };
+        self.slot = self.slot.other();
+        self.succession.first_bytes = self.overlay_bytes();
+        self.adopt(successor.expect("it has caught up"), look);
+    }
+
+    async fn drain(&self, look: &Look, sibling: &mut Sibling) -> Result<bool, StepError> {
+        let former = sibling.server();
+        let Stage::Draining {
+            address,
+            streamed_at,
+            ..
+        } = &mut sibling.stage
+        else {
+            unreachable!("only a former engine drains")
+        };
+        if look.member().address == Some(*address) {
+            sibling.since = Instant::now();
+        }
+        let asking = async {
+            Ok((
+                self.keep_following(look, &former).await?,
+                former.cluster.has_clients().await?,
+            ))
+        };
+        let (streams, has_clients) = poll(asking).await.unwrap_or((false, true));
+        if streams || !look.cluster().writer_runs() || look.cluster().unwritable.is_some() {
+            *streamed_at = Instant::now();
+        }
+        let step = decide_drain(DrainFacts {
+            elapsed: sibling.since.elapsed(),
+            drain_time: self.host.config.drain_time,
+            has_clients,
+            is_stale: streamed_at.elapsed() > STREAM_TIMEOUT,
+            has_disk_room: self.has_disk_room(),
+        });
+        match (step, &former.replaceable) {
+            (Drain::End, _) => {
+                tracing::info!(member = %look.name(), has_clients, "the reader's former engine ends")
+            }
+            (Drain::CloseIdle, Some(former)) => {
+                poll(async { Ok(former.end_idle_sessions().await?) }).await;
+            }
+            _ => {}
+        }
+        Ok(step != Drain::End)
+    }
+
+    pub(super) async fn end_sibling(&mut self) {
+        let Some(sibling) = self.succession.sibling.take() else {
+            return;
+        };
+        let slot = self.slot.other();
+        if let Some(engine) = &sibling.engine
+            && sibling.check_alive().is_ok()
+        {
+            engine.server.stop(Stop::AtOnce, STOP_TIMEOUT).await;
+        }
+        self.host.mounts().remove(&slot.name(&self.resource_id));
+        sibling.mount.process.end().await;
+        // A process that waits for one of its files dies only once the mount is gone.
+        if let Some(engine) = &sibling.engine {
+            engine.server.process().kill().await;
+        }
+        self.clear_slot(slot);
+    }
+}
+
+/// The answer of a second engine. One failed poll proves nothing: the deadline of its stage decides.
+async fn poll<T>(asking: impl Future<Output = Result<T, StepError>>) -> Option<T> {
+    let late = |_| Err(StepError::Host(String::from("timeout")));
+    let answer = tokio::time::timeout(POLL_TIMEOUT, asking)
+        .await
+        .unwrap_or_else(late);
+    answer
+        .map_err(|error| tracing::warn!(%error, "a reader's second engine does not answer"))
+        .ok()
+}
+
+async fn has_reached(successor: &Server, serving: &Server) -> Result<bool, EngineError> {
+    let (Some(successor), Some(serving)) = (&successor.replaceable, &serving.replaceable) else {
+        return Ok(false);
+    };
+    successor
+        .reaches(&serving.applied().await?, BEHIND_MAX)
+        .await
+}
+
+async fn has_memory_for_another(server: &Server) -> Result<bool, EngineError> {
+    let host = HostUsage::read().map_err(EngineError::io("measure the host's memory"))?;
+    Ok(host.available_bytes > MEMORY_MARGIN * server.process().usage().await?.memory_bytes)
+}

@@ -1,0 +1,114 @@
+//! When a MySQL reader starts a successor, and when its former engine ends.
+
+use std::time::Duration;
+
+/// The pause after a second engine has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(30);
+/// Gateways that lag behind the catalog may still open connections to the former engine.
+const DRAIN_MIN: Duration = Duration::from_secs(3);
+
+/// A reader with one engine.
+#[derive(Debug, Clone, Copy)]
+pub struct SuccessorFacts {
+    /// The size of its overlay.
+    pub overlay_bytes: u64,
+    /// The size when its engine took over from another one.
+    pub first_bytes: u64,
+    /// `aurora_overlay_bytes`.
+    pub bytes_max: u64,
+    /// The time since a second engine last failed.
+    pub since_failure: Option<Duration>,
+}
+
+/// Recovery alone may fill a small overlay, and the next successor's too. So the overlay must also have grown.
+#[must_use]
+pub fn is_successor_due(facts: SuccessorFacts) -> bool {
+    facts.overlay_bytes > facts.bytes_max.max(facts.first_bytes + facts.bytes_max / 2)
+        && facts.since_failure.is_none_or(|time| time > RETRY_AFTER)
+}
+
+/// An engine that gets no new connections.
+#[derive(Debug, Clone, Copy)]
+pub struct DrainFacts {
+    /// The time since the catalog named its successor.
+    pub elapsed: Duration,
+    /// `aurora_drain_ms`.
+    pub drain_time: Duration,
+    /// Whether a user is connected.
+    pub has_clients: bool,
+    /// Whether it has stopped following a running writer.
+    pub is_stale: bool,
+    /// Whether its overlay may grow further.
+    pub has_disk_room: bool,
+}
+
+/// The next step with such an engine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Drain {
+    /// Leave its sessions alone.
+    Wait,
+    /// Close the sessions that are between transactions.
+    CloseIdle,
+    /// End it, with any sessions.
+    End,
+}
+
+/// Decides that step.
+#[must_use]
+pub fn decide_drain(facts: DrainFacts) -> Drain {
+    if facts.elapsed < DRAIN_MIN {
+        Drain::Wait
+    } else if !facts.has_clients || facts.is_stale || !facts.has_disk_room {
+        Drain::End
+    } else if facts.elapsed > facts.drain_time {
+        Drain::CloseIdle
+    } else {
+        Drain::Wait
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_successor_starts_when_it_would_shrink_a_full_overlay() {
+        for (overlay_bytes, first_bytes, failed_s, expected) in [
+            (100, 0, None, false),
+            (101, 0, None, true),
+            (160, 120, None, false),
+            (171, 120, None, true),
+            (500, 0, Some(5), false),
+            (500, 0, Some(31), true),
+        ] {
+            let facts = SuccessorFacts {
+                overlay_bytes,
+                first_bytes,
+                bytes_max: 100,
+                since_failure: failed_s.map(Duration::from_secs),
+            };
+            assert_eq!(is_successor_due(facts), expected, "{facts:?}");
+        }
+    }
+
+    #[test]
+    fn sessions_are_cut_only_on_stale_data_or_a_full_disk() {
+        for (elapsed_s, has_clients, is_stale, has_disk_room, expected) in [
+            (1, false, false, true, Drain::Wait),
+            (9, false, false, true, Drain::End),
+            (9, true, false, true, Drain::Wait),
+            (9, true, true, true, Drain::End),
+            (9, true, false, false, Drain::End),
+            (61, true, false, true, Drain::CloseIdle),
+        ] {
+            let facts = DrainFacts {
+                elapsed: Duration::from_secs(elapsed_s),
+                drain_time: Duration::from_secs(60),
+                has_clients,
+                is_stale,
+                has_disk_room,
+            };
+            assert_eq!(decide_drain(facts), expected, "{facts:?}");
+        }
+    }
+}
