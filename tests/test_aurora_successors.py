@@ -6,7 +6,9 @@ import pymysql
 import pytest
 
 from harness import processes
+from harness.host_region import needs_hosts, three_hosts
 from harness.mysql import MysqlClusters, OwnMysqlClusters
+from harness.page import NODES
 from harness.poll import holds, until
 
 BACK_S = 120
@@ -24,14 +26,15 @@ pytestmark = [
 
 
 class Site:
-    """A cluster with a writer and one reader."""
+    """A cluster with a writer and one reader. `data_of` gives a zone's data folder."""
 
-    def __init__(self, make_region, kind=MysqlClusters, **settings):
-        self.region = make_region(aurora_overlay_bytes=OVERLAY_BYTES, **settings)
-        self.region.start()
+    def __init__(self, region, kind, data_of):
+        self.region = region
         self.clusters = kind(self.region)
         self.clusters.create(NAME, members=2)
         (self.name,) = self.clusters.readers(NAME)
+        zone = self.clusters.zone(self.name)
+        (self.folder,) = data_of(zone).glob(f"regions/*/nodes/{zone}-*/clusters/*")
         self.writer = self.clusters.database(NAME)
         self.reader = self.clusters.database(NAME, reader=True)
         self.writer.ask("create table bulky (n serial, body longtext)")
@@ -44,8 +47,7 @@ class Site:
         self.reader.wait(COUNT, self.rows, BACK_S)
 
     def overlays(self):
-        (folder,) = self.region.data.glob(f"regions/*/nodes/{self.clusters.zone(self.name)}-*/clusters/*")
-        return [file for file in (folder / "overlay", folder / "second/overlay") if file.exists()]
+        return [file for file in (self.folder / "overlay", self.folder / "second/overlay") if file.exists()]
 
     def outgrow(self):
         """Writes until a successor takes the new connections. None of them may fail."""
@@ -61,13 +63,19 @@ class Site:
         until(lambda: len(self.overlays()) == 1, BACK_S, "the former engine ends")
 
 
+def start(make_region, kind=MysqlClusters, **settings):
+    region = make_region(aurora_overlay_bytes=OVERLAY_BYTES, **settings)
+    region.start()
+    return Site(region, kind, lambda _: region.data)
+
+
 def one(session, query):
     return session.execute(query)[0][0]
 
 
 @pytest.mark.parametrize("kind", [MysqlClusters, OwnMysqlClusters], ids=lambda kind: kind.NAME)
 def test_sessions_finish_on_the_former_engine_and_its_overlay_goes(make_region, kind):
-    site = Site(make_region, kind)
+    site = start(make_region, kind)
     for endpoint in (site.reader, site.clusters.of_instance(site.name)):
         with endpoint.connect() as old:
             site.outgrow()
@@ -84,7 +92,7 @@ def test_sessions_finish_on_the_former_engine_and_its_overlay_goes(make_region, 
 
 @pytest.mark.parametrize("kind", [MysqlClusters, OwnMysqlClusters], ids=lambda kind: kind.NAME)
 def test_after_the_drain_time_only_transactions_and_locks_keep_a_session(make_region, kind):
-    site = Site(make_region, kind, aurora_drain_ms=0)
+    site = start(make_region, kind, aurora_drain_ms=0)
     site.writer.ask("create table other (n int)")
     site.write()
     with site.reader.connect() as idle, site.reader.connect() as report, site.reader.connect() as dump:
@@ -101,7 +109,7 @@ def test_after_the_drain_time_only_transactions_and_locks_keep_a_session(make_re
 
 
 def test_a_reader_with_two_engines_survives_a_crash_a_reboot_and_a_failover(make_region):
-    site = Site(make_region)
+    site = start(make_region)
     with site.reader.connect() as old:
         with open(one(old, "select @@pid_file")) as file:
             former = int(file.read())
@@ -119,3 +127,34 @@ def test_a_reader_with_two_engines_survives_a_crash_a_reboot_and_a_failover(make
         site.clusters.wait_writer(NAME, site.name)
     site.write()
     assert not [mount for mount in site.region.mounts() if "second" in str(mount)]
+
+
+def test_a_successor_that_cannot_start_harms_nobody_and_is_tried_again(make_region):
+    site = start(make_region)
+    obstacle = site.folder / "second/my.cnf"
+    obstacle.mkdir(parents=True)
+
+    def has_failed():
+        site.write(60_000)
+        return "second engine has failed" in (site.folder.parent.parent / "node.log").read_text()
+
+    with site.reader.connect() as session:
+        until(has_failed, BACK_S, "a successor fails", pause=0.2)
+        obstacle.rmdir()
+        until(lambda: site.reader.one(PORT) != one(session, PORT), BACK_S, "the next one serves", pause=0.5)
+        assert one(session, COUNT) == site.rows
+
+
+@needs_hosts
+def test_both_engines_follow_a_new_writer_on_three_hosts():
+    with three_hosts() as region:
+        region.create(f"aurora_overlay_bytes = {OVERLAY_BYTES}")
+        site = Site(region, MysqlClusters, lambda zone: region.data(NODES[zone]))
+        with site.reader.connect() as old:
+            site.outgrow()
+            with site.reader.connect() as new:
+                site.clusters.add(NAME, "heir", PromotionTier=0)
+                region.kill(NODES[site.clusters.zone(site.clusters.writer(NAME))])
+                site.clusters.wait_writer(NAME, "heir")
+                site.write()
+                until(lambda: one(old, COUNT) == one(new, COUNT) == site.rows, BACK_S, "both sessions see the row")

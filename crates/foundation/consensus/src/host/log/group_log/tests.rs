@@ -5,7 +5,7 @@ use std::ops::RangeBounds;
 use std::time::Duration;
 
 use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{LogState, OptionalSend, RaftLogId, RaftLogReader};
+use openraft::{LogState, OptionalSend, RaftLogReader};
 use quorate_seal::Cipher;
 
 use super::*;
