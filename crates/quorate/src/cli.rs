@@ -342,14 +342,10 @@ pub(crate) fn run() -> ExitCode {
     if matches!(cli.command, Command::Up(_) | Command::Gateway(_)) {
         crate::priority::claim_share_as_service();
     }
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if matches!(cli.command, Command::Up(_)) {
-        // Its gateway shares the processors with all nodes. Idle workers only wake each other, at the nodes' cost.
-        builder.worker_threads(
-            std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2)),
-        );
-    }
-    let runtime = match builder.enable_all().build() {
+    let runtime = match tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+    {
         Ok(runtime) => runtime,
         Err(e) => {
             tracing::error!(error = %e, "the runtime cannot start");
