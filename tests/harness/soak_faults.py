@@ -48,11 +48,11 @@ class World:
         print(f"  FOUND {finding}", flush=True)
         self.findings.append(finding)
 
-    def check_silences(self, fault, since):
+    def check_silences(self, fault, since, seconds_max=_SILENCE_MAX_S):
         silences = self.load.silences(since)
         print(f"  seconds without writes: {silences}", flush=True)
         for name, seconds in silences.items():
-            if seconds > _SILENCE_MAX_S:
+            if seconds > seconds_max:
                 self.report(f"{fault}: {name} took no write for {seconds} s")
 
     def wait_well(self):

@@ -91,12 +91,12 @@ class Load:
         """How many writes each resource has acknowledged to the writers that run."""
         return {name: _count(ledger) for name, ledger in self.running.items()}
 
-    def wait_writes(self):
+    def wait_writes(self, but=()):
         """Until every resource has taken one more."""
         before = self.counts()
 
         def silent():
-            return [name for name, count in self.counts().items() if count == before[name]]
+            return [name for name, count in self.counts().items() if count == before[name] and name not in but]
 
         try:
             until(lambda: not silent(), _WRITES_S, "every resource takes writes")

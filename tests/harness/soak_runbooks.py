@@ -125,18 +125,24 @@ class GatewayTokenRenewed(HostTokenRenewed):
 class ReleaseUpgraded(Fault):
     """docs/multi-host.md, "Upgrade": one host after another gets the program under test."""
 
+    # An unoptimised build of the last release carries out some of the failovers.
+    SILENCE_MAX_S = 20
+
     def choose(self):
         return "on all hosts"
 
     def begin(self):
-        began = time.monotonic()
         for host in [*self.world.draw.sample(HOSTS, len(HOSTS)), CLIENT]:
+            began = time.monotonic()
             self.hosts.stop(host, within=STOPPED_S)
+            if host != CLIENT:
+                # These hosts share processors: a start of all its engines would slow the others' failovers.
+                self.world.load.wait_writes(but=["lone"])
             del self.hosts.programs[host]
             self.world.start(host)
             self.world.wait_well()
             self.world.load.wait_writes()
-        self.world.check_silences(self, began)
+            self.world.check_silences(self, began, self.SILENCE_MAX_S)
 
 
 # These need a region that is whole when they begin.
