@@ -10,6 +10,8 @@ use crate::{AttributeValue, Condition, Item, KeyCondition, SortCondition, Valida
 
 /// How many reads one statement may become.
 const READS_MAX: usize = 50;
+/// The same for keys that are joined by OR. No statement is long enough to name more.
+const ALTERNATIVES_MAX: usize = 2_048;
 
 /// How items that a condition can hold for are found.
 #[derive(Debug, Clone, PartialEq)]
@@ -109,10 +111,10 @@ pub fn plan_keys(
     let mut hashes: Vec<Item> = vec![Item::new()];
     for name in hash_names {
         let Some((number, values)) = equalities(condition, &conjuncts, name) else {
-            return Ok(KeyPlan::Scan);
+            return plan_alternatives(condition, hash_names, range_names);
         };
         used.push(number);
-        hashes = with_each(&hashes, name, &values)?;
+        hashes = with_each(&hashes, name, &values, READS_MAX)?;
     }
     let mut ranges: Vec<Item> = vec![Item::new()];
     let mut equal_names = 0;
@@ -121,7 +123,7 @@ pub fn plan_keys(
             break;
         };
         used.push(number);
-        ranges = with_each(&ranges, name, &values)?;
+        ranges = with_each(&ranges, name, &values, READS_MAX)?;
         equal_names += 1;
     }
     if hashes.len() * ranges.len() > READS_MAX {
@@ -141,6 +143,54 @@ pub fn plan_keys(
         .collect();
     let rest = rest(condition, &conjuncts, &used);
     Ok(KeyPlan::Partitions { queries, rest })
+}
+
+/// Partition keys that are joined by OR make no scan: each one's partition is read, with the whole condition as its filter.
+fn plan_alternatives(
+    condition: &Condition,
+    hash_names: &[String],
+    range_names: &[String],
+) -> Result<KeyPlan, ValidationError> {
+    let mut keys = vec![Item::new()];
+    for name in hash_names {
+        let Some(values) = possible_values(condition, name) else {
+            return Ok(KeyPlan::Scan);
+        };
+        keys = with_each(&keys, name, &values, ALTERNATIVES_MAX)?;
+    }
+    let rest = condition.clone();
+    if range_names.is_empty() {
+        return Ok(KeyPlan::Items { keys, rest });
+    }
+    let queries = keys
+        .iter()
+        .map(|key| query(key, hash_names, &[], None))
+        .collect();
+    Ok(KeyPlan::Partitions { queries, rest })
+}
+
+/// The distinct values of which an item that meets the condition has one; none if it may have any.
+fn possible_values(condition: &Condition, name: &str) -> Option<Vec<AttributeValue>> {
+    let mut stack: Vec<Option<Vec<AttributeValue>>> = Vec::new();
+    for step in &condition.steps {
+        let values = match step {
+            Step::Test(test) => values_of(condition, test, name),
+            Step::Not => stack.pop()?.and(None),
+            Step::And => stack.pop()?.or(stack.pop()?),
+            Step::Or => stack.pop()?.zip(stack.pop()?).map(|(right, mut left)| {
+                left.extend(right);
+                left
+            }),
+        };
+        stack.push(values);
+    }
+    let mut distinct = Vec::new();
+    for value in stack.pop()?? {
+        if !distinct.contains(&value) {
+            distinct.push(value);
+        }
+    }
+    Some(distinct)
 }
 
 fn too_many_reads() -> ValidationError {
@@ -175,8 +225,9 @@ fn with_each(
     items: &[Item],
     name: &str,
     values: &[AttributeValue],
+    max: usize,
 ) -> Result<Vec<Item>, ValidationError> {
-    if items.len().saturating_mul(values.len()) > READS_MAX {
+    if items.len().saturating_mul(values.len()) > max {
         return Err(too_many_reads());
     }
     let twice = |(at, value)| values[..at].contains(value);

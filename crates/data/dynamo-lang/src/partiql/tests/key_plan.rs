@@ -101,7 +101,8 @@ fn everything_else_is_a_scan() {
     for condition in [
         "a = 1",
         "pk > 1",
-        "pk = 1 OR pk = 2",
+        "pk = 1 OR a = 2",
+        "pk = 1 OR NOT pk = 2",
         "NOT pk = 1",
         "pk = a",
         "sk = 1",
@@ -175,4 +176,24 @@ fn a_condition_is_joined_with_the_items_presence() {
     assert!(nothing.clone().and_missing("pk").eval(None));
     assert!(!nothing.clone().and_missing("pk").eval(Some(&present)));
     assert!(nothing.or_missing("pk").is_empty());
+}
+
+#[test]
+fn partition_keys_that_are_joined_by_or_make_no_scan() {
+    for condition in [
+        "pk = 1 OR pk = 2",
+        "pk = 1 OR pk IN [1, 2]",
+        "(pk = 1 AND sk = 5) OR (a > 1 AND 2 = pk)",
+        "a = 1 AND (pk = 1 OR pk = 2)",
+    ] {
+        let Ok(KeyPlan::Partitions { queries, rest }) = plan(condition, &["pk"], &["sk"]) else {
+            panic!("{condition}");
+        };
+        let read = Vec::from_iter(queries.iter().map(|query| query.hash[0].1.clone()));
+        assert_eq!(read, [n("1"), n("2")], "{condition}");
+        assert_eq!(
+            rest,
+            select(&format!("SELECT * FROM t WHERE {condition}")).condition
+        );
+    }
 }
