@@ -61,7 +61,7 @@ impl Means {
             mounts,
             ipc,
             landlock: file_rules::try_version(),
-            seccomp: system_calls::filters()
+            seccomp: system_calls::filters(false)
                 .and_then(|all| system_calls::apply(&all))
                 .is_ok(),
         }

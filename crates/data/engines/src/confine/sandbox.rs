@@ -32,7 +32,11 @@ impl Sandbox {
         let rules = (self.means.landlock > 0)
             .then(|| file_rules::of(self))
             .transpose()?;
-        let filters = self.means.seccomp.then(system_calls::filters).transpose()?;
+        let filters = self
+            .means
+            .seccomp
+            .then(|| system_calls::filters(self.means.landlock > 0))
+            .transpose()?;
         Ok(move || {
             prctl::set_no_new_privs()?;
             rules.map_or(Ok(()), file_rules::apply)?;

@@ -48,8 +48,14 @@ const REFUSED: &[i64] = &[
 /// From this number on, x86-64 offers all calls once more, for x32 programs.
 const X32: u32 = 0x4000_0000;
 
-pub(super) fn filters() -> io::Result<[BpfProgram; 2]> {
-    Ok([refused().map_err(io::Error::other)?, absent()])
+/// No filter sees the operations of `io_uring`, which can make links. Only Landlock stops those.
+pub(super) fn filters(has_landlock: bool) -> io::Result<[BpfProgram; 2]> {
+    let hidden: &[i64] = if has_landlock {
+        &[libc::SYS_clone3]
+    } else {
+        &[libc::SYS_clone3, libc::SYS_io_uring_setup]
+    };
+    Ok([refused().map_err(io::Error::other)?, absent(hidden)])
 }
 
 pub(super) fn apply(filters: &[BpfProgram]) -> io::Result<()> {
@@ -89,22 +95,49 @@ fn refused() -> Result<BpfProgram, BackendError> {
 
 /// Hides the calls that would get past the other filter. No filter sees the flags of `clone3`, and C libraries fall back
 /// to `clone`.
-fn absent() -> BpfProgram {
+fn absent(calls: &[i64]) -> BpfProgram {
     let step = |code: u32, k, jt| sock_filter {
         code: code as u16,
         jt,
         jf: 0,
         k,
     };
-    vec![
+    // Each test jumps over the later ones and the ALLOW.
+    let count = calls.len() as u8;
+    let mut program = vec![
         step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0),
-        step(libc::BPF_JMP | libc::BPF_JGE, X32, 2),
-        step(libc::BPF_JMP | libc::BPF_JEQ, libc::SYS_clone3 as u32, 1),
-        step(libc::BPF_RET, libc::SECCOMP_RET_ALLOW, 0),
-        step(
-            libc::BPF_RET,
-            libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32,
-            0,
-        ),
-    ]
+        step(libc::BPF_JMP | libc::BPF_JGE, X32, count + 1),
+    ];
+    program.extend(
+        calls
+            .iter()
+            .zip((1..=count).rev())
+            .map(|(call, jump)| step(libc::BPF_JMP | libc::BPF_JEQ, *call as u32, jump)),
+    );
+    program.push(step(libc::BPF_RET, libc::SECCOMP_RET_ALLOW, 0));
+    program.push(step(
+        libc::BPF_RET,
+        libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32,
+        0,
+    ));
+    program
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn io_uring_is_absent_without_landlock() {
+        // A filter holds for its thread and for that thread's children.
+        let confined = std::thread::spawn(|| {
+            apply(&filters(false).unwrap()).unwrap();
+            let probe = format!("syscall({}, 0, 0); exit($! + 0)", libc::SYS_io_uring_setup);
+            std::process::Command::new("perl")
+                .args(["-e", &probe])
+                .status()
+                .unwrap()
+        });
+        assert_eq!(confined.join().unwrap().code(), Some(libc::ENOSYS));
+    }
 }
