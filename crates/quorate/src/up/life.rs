@@ -108,7 +108,7 @@ impl Site {
         end
     }
 
-    /// Engines' folders lie two levels below a node's.
+    /// Engines' folders lie two levels below a node's. An Aurora reader's second engine has a folder within the first's.
     fn remove_leftovers(&self) -> anyhow::Result<()> {
         let account = EngineAccount::resolve(Some(&self.config.engine_account))?;
         let below = |folder: PathBuf| {
@@ -123,7 +123,13 @@ impl Site {
             .iter()
             .map(|node| self.layout.node(node))
             .flat_map(below)
-            .flat_map(below);
+            .flat_map(below)
+            .flat_map(|folder| {
+                Some(folder.join("second"))
+                    .filter(|it| it.is_dir())
+                    .into_iter()
+                    .chain([folder])
+            });
         Ok(folders.try_for_each(|folder| remove_leftovers(&folder, &account))?)
     }
 

@@ -117,15 +117,29 @@ pub(super) async fn seed(
     swap(site, table, (goal, number), &partitions, &successors).await
 }
 
+/// Tries a change once more if the catalog had no leader. Otherwise an election would cost all seeds that were sent.
+async fn across_election<T, F>(change: impl Fn() -> F) -> Result<T, CatalogError>
+where
+    F: Future<Output = Result<T, CatalogError>>,
+{
+    match change().await {
+        Err(CatalogError::Unavailable(_) | CatalogError::Conflict { .. }) => change().await,
+        done => done,
+    }
+}
+
 /// Takes numbers from the region's counter.
 async fn draw<T>(site: &Site, take: impl Fn(&mut IdCounter) -> T) -> Result<T, JobError> {
-    let taken = std::cell::Cell::new(None);
+    let taken = std::sync::Mutex::new(None);
     let change = |counter: &mut IdCounter| {
-        taken.set(Some(take(counter)));
+        *taken.lock().expect("no holder panics") = Some(take(counter));
         true
     };
-    site.catalog.update(IdCounter::ID, change).await?;
-    taken.take().ok_or(JobError::Overtaken)
+    across_election(|| site.catalog.update(IdCounter::ID, change)).await?;
+    taken
+        .into_inner()
+        .expect("no holder panics")
+        .ok_or(JobError::Overtaken)
 }
 
 /// Cuts a range of a table of `bytes` into pieces that can grow by a third before they split.
@@ -162,8 +176,17 @@ async fn name_successors(
 ) -> Result<(), JobError> {
     let take = |counter: &mut IdCounter| (0..count).map(|_| counter.next_partition()).collect();
     old.record.successors = draw(site, take).await?;
-    let txn = Txn::new().replace(old, &old.record);
-    old.revision = site.catalog.commit(txn).await?;
+    old.revision = across_election(|| async {
+        match site.catalog.read::<PartitionRecord>(&old.id).await? {
+            Some(written) if written.record == old.record => Ok(written.revision),
+            _ => {
+                site.catalog
+                    .commit(Txn::new().replace(old, &old.record))
+                    .await
+            }
+        }
+    })
+    .await?;
     Ok(())
 }
 
