@@ -21,8 +21,8 @@ CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(PYTHON) -m checks $(
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
 .PHONY: help up build packed deb archive image clean test share test-all costs quick lint unit integration released \
-	previous landing build-tests always rotating staged-share install applications installed roots engine-roots prefixes \
-	kernel clippy tidy tidy-rust tidy-scripts
+	models previous landing build-tests always rotating staged-share install applications installed roots engine-roots prefixes \
+	kernel clippy tidy tidy-rust tidy-scripts tidy-models
 
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z%-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -64,6 +64,7 @@ test: ## Install what is missing, then run lints, unit tests, simulators, and a 
 		$(LINTED) scripts/stage build-tests; built=$$?; \
 		wait $$beside && exit $$built
 	@$(LINTED) scripts/in-memory scripts/stage unit
+	@scripts/stage tidy-models
 	@scripts/stage always
 
 share: install build $(VENV)/ready ## The other tests that CI runs for this landing (LANDING=7: for another; LIST=1: only name them).
@@ -93,6 +94,11 @@ integration: build roots $(VENV)/ready ## The real program, driven from outside 
 released: build roots $(VENV)/ready ## The releases' own tests, against this program (RELEASES=8e51fdd PYTEST_ARGS="tests/test_instances.py").
 	CARGO_TARGET_DIR=$(abspath $(TARGET)) QUORATE_BIN=$(abspath $(TARGET))/debug/quorate \
 		scripts/in-memory scripts/released $(abspath $(PYTHON)) $(PYTEST_ARGS)
+
+MODELS = cargo xtask models $(VENV)/lib/python*/site-packages/botocore/data
+
+models: $(VENV)/ready ## Write each service's model.rs from botocore's models.
+	$(MODELS)
 
 previous: ## Build the last release, which tests/test_upgrade.py upgrades from.
 	@scripts/previous $(TARGET)/previous
@@ -158,7 +164,10 @@ kernel:
 clippy:
 	cargo clippy --workspace --all-targets -- -D warnings
 
-tidy: tidy-rust tidy-scripts
+tidy: tidy-rust tidy-scripts tidy-models
+
+tidy-models: $(VENV)/ready
+	$(MODELS) --check
 
 tidy-rust: landing
 	cargo fmt --all --check
@@ -171,7 +180,7 @@ tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing bench/backups bench/disasters.py bench/testing.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks
-	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/serverless.py bench/security.py
+	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/serverless.py bench/security.py bench/instructions.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check
 	$(VENV)/bin/shellcheck $$(grep -rlE '^(#!/bin/sh|# shellcheck shell=)' .ci scripts packaging bench/all tests/guest) scripts/timed

@@ -1,10 +1,12 @@
 //! Repository chores: `cargo xtask tidy` checks the rules that compilers do not, `cargo xtask operations` writes a page of the docs.
+//! `cargo xtask models` writes the request types.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool that answers on its standard output"
 )]
 
 mod dependencies;
+mod models;
 mod operations;
 mod tidy;
 
@@ -14,7 +16,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 
-const USAGE: &str = "usage: cargo xtask tidy | operations";
+const USAGE: &str = "usage: cargo xtask tidy | operations | models BOTOCORE_DATA [--check]";
 
 fn main() -> Result<ExitCode> {
     let asked: Vec<String> = env::args().skip(1).collect();
@@ -26,6 +28,9 @@ fn main() -> Result<ExitCode> {
     let asked: Vec<&str> = asked.iter().map(String::as_str).collect();
     match asked[..] {
         ["tidy"] => tidy::run(root),
+        ["models", data] | ["models", data, "--check"] => {
+            models::write(root, Path::new(data), asked.len() == 3).map(|()| ExitCode::SUCCESS)
+        }
         ["operations"] => operations::write(root).map(|()| ExitCode::SUCCESS),
         _ => {
             println!("{USAGE}");

@@ -20,12 +20,12 @@ What each API offers. All else is refused by name. `cargo xtask operations` writ
 const SERVICES: &[(&str, &[&str])] = &[
     (
         "Application Auto Scaling",
-        &["crates/services/autoscaling/src/api/service.rs"],
+        &["crates/services/autoscaling/src/api/model.rs"],
     ),
-    ("CloudTrail", &["crates/services/cloudtrail/src/service.rs"]),
+    ("CloudTrail", &["crates/services/cloudtrail/src/model.rs"]),
     (
         "CloudWatch",
-        &["crates/services/cloudwatch/src/api/service.rs"],
+        &["crates/services/cloudwatch/src/api/model.rs"],
     ),
     (
         "DynamoDB",
@@ -44,19 +44,16 @@ const SERVICES: &[(&str, &[&str])] = &[
         "ElastiCache",
         &["crates/services/elasticache/src/api/dispatch.rs"],
     ),
-    ("FIS", &["crates/services/fis/src/api/service.rs"]),
-    ("IAM", &["crates/services/iam/src/api/dispatch.rs"]),
-    ("KMS", &["crates/services/kms/src/api/service.rs"]),
+    ("FIS", &["crates/services/fis/src/api/model.rs"]),
+    ("IAM", &["crates/services/iam/src/api/model.rs"]),
+    ("KMS", &["crates/services/kms/src/api/model.rs"]),
     ("RDS", &["crates/services/rds/src/api/dispatch.rs"]),
     ("RDS Data API", &["crates/services/data-api/src/service.rs"]),
     (
         "Secrets Manager",
-        &[
-            "crates/services/rds/src/secrets/own.rs",
-            "crates/services/rds/src/secrets/service.rs",
-        ],
+        &["crates/services/secrets/src/api/model.rs"],
     ),
-    ("STS", &["crates/services/iam/src/api/sts.rs"]),
+    ("STS", &["crates/services/iam/src/api/sts_model.rs"]),
 ];
 
 /// Writes the page.
@@ -81,7 +78,8 @@ fn page(tree: &Tree) -> String {
     for (service, paths) in SERVICES {
         let files = paths.iter().flat_map(|path| tree.ending(path));
         let names: BTreeSet<&str> = files
-            .flat_map(|file| file.text.lines().flat_map(patterns))
+            .flat_map(|file| file.text.lines())
+            .flat_map(|line| patterns(line).chain(generated(line)))
             .collect();
         page += &format!("\n## {service}\n\n");
         let mut line = String::new();
@@ -111,6 +109,14 @@ fn patterns(line: &str) -> impl Iterator<Item = &str> {
     let is_pattern = is_pattern && line.starts_with('"');
     let quoted = pattern.split('"').skip(1).step_by(2);
     quoted.filter(move |name| is_pattern && is_operation(name))
+}
+
+/// The operation that a line of a generated `model.rs` declares.
+fn generated(line: &str) -> Option<&str> {
+    line.trim_start()
+        .split_once(": ")
+        .map(|(name, _)| name)
+        .filter(|name| is_operation(name))
 }
 
 fn is_operation(name: &str) -> bool {

@@ -10,10 +10,12 @@ use quorate_installation::reach::GatewayRegion;
 use quorate_wire::service::Service;
 
 pub(crate) fn gate(regions: Vec<(RegionName, Catalog)>, config: &Config) -> Arc<Gate> {
+    let owners = Arc::new(crate::owners::LinkedOwners::new(&regions));
     Gate::start(
         regions,
         config.policies.unwrap_or(Enforcement::Enforce),
         config.audit_data_events,
+        Some(owners),
     )
 }
 

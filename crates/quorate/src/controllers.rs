@@ -16,7 +16,8 @@ use quorate_installation::config::Config;
 use quorate_rds::controller::RdsController;
 use quorate_rds::decide::storage::GrowthRules;
 use quorate_rds::events::ResourceOwner;
-use quorate_rds::secrets::SecretsController;
+use quorate_rds::secrets::MasterPasswords;
+use quorate_secrets::SecretsController;
 
 /// The controllers of all services: each decides while this node's voter leads the catalog.
 pub(crate) fn spawn_controllers(
@@ -64,7 +65,10 @@ pub(crate) fn spawn_controllers(
         replica.clone(),
         RdsController::new(databases),
     ));
-    tasks.spawn(run_controller(replica.clone(), SecretsController));
+    tasks.spawn(run_controller(
+        replica.clone(),
+        SecretsController(&MasterPasswords),
+    ));
     tasks.spawn(run_controller(replica.clone(), quorate_kms::KeyController));
     let locks = quorate_rds::controller::KeyLockController(owner.clone());
     tasks.spawn(run_controller(replica.clone(), locks));

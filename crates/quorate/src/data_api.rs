@@ -73,7 +73,12 @@ impl Directory for LiveDirectory {
         let mut needs = if self.is_forwarded(&reading) {
             vec![Need::anywhere("secretsmanager:GetSecretValue")]
         } else {
-            self.secrets.needs(&reading, Depth::Keys).await?
+            let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
+            // The others are steps that Secrets Manager takes.
+            if let Some(own) = needs.first_mut() {
+                *own = own.clone().via("rds-data");
+            }
+            needs
         };
         let region = self.regions.iter().find(|it| *it.name() == call.region);
         let stored = region

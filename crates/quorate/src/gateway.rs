@@ -26,7 +26,8 @@ use quorate_installation::layout::{Layout, Running};
 use quorate_installation::reach::GatewayRegion;
 use quorate_kms::KmsService;
 use quorate_rds::api::{RdsRegion, RdsService};
-use quorate_rds::secrets::SecretsService;
+use quorate_rds::secrets::MasterPasswords;
+use quorate_secrets::SecretsService;
 use quorate_views::metrics::Metrics;
 use quorate_wire::service::Service;
 use quorate_wire::subnets::SubnetSource;
@@ -300,7 +301,9 @@ impl Gateway {
             .iter()
             .map(|region| (region.name.clone(), region.catalog.clone()));
         let kms = KmsService::new(catalogs.clone(), forwarder.serves("kms"));
-        let secrets = Arc::new(SecretsService::new(catalogs));
+        let is_forwarded = forwarder.serves("secretsmanager");
+        let secrets = SecretsService::new(catalogs, &MasterPasswords, is_forwarded);
+        let secrets = Arc::new(secrets);
         let directory = LiveDirectory {
             regions: regions.to_vec(),
             endpoint_address: config.endpoint_address,

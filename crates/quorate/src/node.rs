@@ -209,6 +209,7 @@ pub(crate) async fn run(
     };
     let rds = rds_agent(&parts)?;
     rds.route(&mut router);
+    crate::neighbours::route(&parts, rds.issuer.clone(), &mut router);
     let segments = own.open_segments(&folder).await?;
     segments.route(&mut router);
     let aurora = aurora_agent(&folder, &config, &rds, &segments, &own, archive.clone());
@@ -302,8 +303,7 @@ fn spawn_upkeep(
     tell_time(router);
     tell_clocks(router);
     quorate_region::api_certificate::route(own.identity.clone(), router);
-    let (links, backups) = (Links::new(catalog.view().clone()), &["rds/", "dynamodb/"]);
-    quorate_neighbours::offer_objects(&links, router, parts.archive.cloned(), backups);
+
     let mut tasks = JoinSet::new();
     let (id, voters, caller) = (own.info.id.clone(), own.voters.clone(), own.caller.clone());
     tasks.spawn(follow_directory(

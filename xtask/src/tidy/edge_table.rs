@@ -49,6 +49,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-control",
         &[
+            "quorate-wire",
             "quorate-seal",
             "quorate-base",
             "quorate-region",
@@ -75,8 +76,18 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "quorate-secrets",
+        &[
+            "quorate-base",
+            "quorate-wire",
+            "quorate-control",
+            "quorate-kms",
+        ],
+    ),
+    (
         "quorate-rds",
         &[
+            "quorate-secrets",
             "quorate-seal",
             "quorate-folders",
             "quorate-metrics",
@@ -330,6 +341,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate",
         &[
+            "quorate-secrets",
             "quorate-seal",
             "quorate-cloudtrail",
             "quorate-iam",

@@ -7,16 +7,17 @@ use super::tree::{Source, Tree};
 #[rustfmt::skip]
 const ORDER: &[(&str, &str)] = &[
     ("aurora", "format decide mount controller agent recovery"),
-    ("autoscaling", "refusal dimension schedule model decide region resources signals scaler api"),
-    ("cloudtrail", "parameters event trail lookup service"),
+    ("autoscaling", "dimension schedule model decide region resources signals scaler api"),
+    ("cloudtrail", "model parameters event trail lookup service"),
     ("cloudwatch", "refusal history query region alarms api"),
     ("data-api", "refusal directory request placeholders records session mysql postgres sessions service"),
     ("dynamodb", "model messages routing throttle ledger survey backups global controller host recovery api"),
     ("elasticache", "model catalogue events decide simulated controller agent recovery api"),
-    ("fis", "refusal world region tags catalogue verdict alarms template experiment targets run api"),
+    ("fis", "world region catalogue verdict alarms template experiment targets run api"),
     ("iam", "error model managed account session directory short_way gate api"),
     ("kms", "access key names lock needs ciphertext controller api"),
     ("rds", "catalogue model events logs packs effective withheld parameters decide clusters secrets regions controller agent recovery api"),
+    ("secrets", "schedule managed databases api controller"),
 ];
 
 /// Checks every file of those crates but their tests.

@@ -72,7 +72,8 @@ pub struct Console(Arc<Shared>);
 
 struct Shared {
     config: ConsoleConfig,
-    sessions: Mutex<Sessions<KeyName>>,
+    /// Each has its key, and how often that had been deactivated when the ticket was issued.
+    sessions: Mutex<Sessions<(KeyName, u64)>>,
     history: Mutex<History>,
     board: Board,
     /// Rings when a browser starts to watch.
@@ -120,7 +121,7 @@ impl Console {
         }
     }
 
-    fn sessions(&self) -> MutexGuard<'_, Sessions<KeyName>> {
+    fn sessions(&self) -> MutexGuard<'_, Sessions<(KeyName, u64)>> {
         self.0.sessions.lock().expect("no holder panics")
     }
 
@@ -129,18 +130,30 @@ impl Console {
     }
 
     pub(crate) fn issue_ticket(&self, access_key: KeyName) -> String {
-        self.sessions().issue(access_key, Instant::now())
+        let key = self
+            .0
+            .config
+            .gate
+            .directory
+            .find(&access_key.0, access_key.1.as_deref());
+        // A key that cannot be found opens nothing.
+        let deactivations = key.map_or(0, |key| key.deactivations);
+        self.sessions()
+            .issue((access_key, deactivations), Instant::now())
     }
 
     fn user(&self, visit: &Visit) -> Result<Caller, Refusal> {
-        let (id, token) = self.sessions().access_key(&visit.session, Instant::now())?;
+        let ((id, token), deactivations) =
+            self.sessions().access_key(&visit.session, Instant::now())?;
         let key = self
             .0
             .config
             .gate
             .directory
             .find(&id, token.as_deref())
-            .map_err(|_| Refusal::NoSession)?;
+            .ok()
+            .filter(|key| key.deactivations == deactivations)
+            .ok_or(Refusal::NoSession)?;
         Ok(Caller {
             key,
             source: Some(visit.peer.ip()),
@@ -264,7 +277,7 @@ impl Console {
         let mut services = self.0.config.services.iter();
         let service = services.find(|service| service.signing_name() == call.signing_name());
         let service = service.ok_or(Refusal::NotFound)?.clone();
-        let key = self.sessions().access_key(&visit.session, Instant::now())?;
+        let (key, _) = self.sessions().access_key(&visit.session, Instant::now())?;
         let call = call.signed_by(key, caller.key.account.clone())?;
         let gate = self.0.config.gate.clone();
         let answered = tokio::spawn(async move { gate.call(&caller, &*service, call).await }).await;

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
+use crate::context::{Facts, Key};
 use crate::document::Malformed;
-use crate::keys::{Facts, Key};
+use crate::need::Unknown;
 use crate::pattern::{Pattern, glob, glob_arn};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,12 +67,14 @@ impl Condition {
     pub(crate) fn reads_request(&self) -> bool {
         use Operand::{Arn, Caseless, Text};
         let reads = |operand: &Operand| matches!(operand, Text(it) | Caseless(it) | Arn(it) if it.reads_request());
-        self.key.is_of_request || self.operands.iter().any(reads)
+        self.key.is_of_request() || self.operands.iter().any(reads)
     }
 
     /// Where the answer is in doubt, the condition of a Deny holds and that of an Allow does not.
     pub(crate) fn holds(&self, facts: &Facts<'_>, denies: bool) -> bool {
-        if facts.need.has_unknown_keys && self.reads_request() {
+        if self.key.is_unknown_in(facts.need)
+            || (facts.need.unknown >= Unknown::Keys && self.reads_request())
+        {
             return denies;
         }
         let values = facts.values(&self.key);

@@ -1,5 +1,6 @@
 //! The grammar of a policy. Every element is either judged or refused.
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::condition::Condition;
@@ -21,7 +22,7 @@ const ELEMENTS: [&str; 9] = [
 ];
 
 /// The place that a policy is attached to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     /// A user, group, role or session. It names no principal.
     Identity,
@@ -39,15 +40,17 @@ pub enum Kind {
 pub struct Malformed(pub(crate) String);
 
 /// A parsed policy.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(from = "(String, Kind)", into = "(String, Kind)")]
 pub struct Policy {
+    text: String,
     pub(crate) kind: Kind,
     pub(crate) statements: Vec<Statement>,
     reads_request: bool,
 }
 
 /// An element such as `Action`, or its `Not` form.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Listed<T> {
     pub(crate) items: Vec<T>,
     pub(crate) is_negated: bool,
@@ -106,6 +109,7 @@ impl Policy {
                 || statement.conditions.iter().any(Condition::reads_request)
         });
         Ok(Policy {
+            text: text.to_owned(),
             kind,
             statements,
             reads_request,
@@ -128,6 +132,7 @@ impl Policy {
                 conditions: Vec::new(),
             };
             Policy {
+                text: text.to_owned(),
                 kind,
                 statements: vec![statement],
                 reads_request: false,
@@ -139,6 +144,18 @@ impl Policy {
     #[must_use]
     pub fn reads_request(&self) -> bool {
         self.reads_request
+    }
+}
+
+impl From<(String, Kind)> for Policy {
+    fn from((text, kind): (String, Kind)) -> Policy {
+        Policy::stored(&text, kind)
+    }
+}
+
+impl From<Policy> for (String, Kind) {
+    fn from(policy: Policy) -> (String, Kind) {
+        (policy.text, policy.kind)
     }
 }
 

@@ -1,11 +1,12 @@
 //! The decision, within one account: a Deny anywhere wins, and otherwise an Allow is needed.
 
+use crate::context::Facts;
 use crate::denial::{Denial, Layer};
 use crate::document::{Kind, Listed, Policy, Statement};
-use crate::keys::Facts;
-use crate::need::Need;
-use crate::pattern::{Pattern, glob, wildcards};
+use crate::need::{Demand, Need, Unknown};
+use crate::pattern::{Pattern, glob, overlaps, wildcards};
 use crate::rights::{Circumstances, Named, Principal, Rights};
+use crate::scope::Scope;
 
 /// AWS lets no policy refuse these.
 const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
@@ -27,17 +28,12 @@ impl Rights {
     /// # Errors
     /// The policies refuse it.
     pub fn judge(&self, need: &Need, circumstances: &Circumstances<'_>) -> Result<(), Denial> {
-        if self.is_root() || (!need.is_anywhere && FREE.contains(&need.action.as_str())) {
+        if self.is_root()
+            || (need.unknown != Unknown::Resource && FREE.contains(&need.action.as_str()))
+        {
             return Ok(());
         }
-        let trial = Trial {
-            action: need.action.to_ascii_lowercase(),
-            facts: Facts {
-                rights: self,
-                need,
-                circumstances,
-            },
-        };
+        let trial = Trial::new(self, need, circumstances);
         let by_identity = trial.allows(Layer::Identity, &self.policies)?;
         let by_boundary =
             self.boundary.is_none() || trial.allows(Layer::Boundary, self.boundary.as_slice())?;
@@ -56,12 +52,49 @@ impl Rights {
         }
         let lacking = match grant {
             Grant::Caller => return Ok(()),
+            _ if need.demand != Demand::Allow => return Ok(()),
             Grant::None | Grant::Account if !by_identity => Layer::Identity,
             _ if !by_boundary => Layer::Boundary,
             _ if !by_session => Layer::Session,
             _ => return Ok(()),
         };
         Err(trial.denial(lacking, None))
+    }
+
+    /// All resources on which the caller's own policies allow the need's action.
+    #[must_use]
+    pub fn scope(&self, need: &Need, circumstances: &Circumstances<'_>) -> Scope {
+        let trial = Trial::new(self, need, circumstances);
+        let narrowing = [self.boundary.as_slice(), &self.session]
+            .into_iter()
+            .filter(|layer| !layer.is_empty());
+        let mut scope = Scope::default();
+        for layer in narrowing.chain([self.policies.as_slice()]) {
+            let mut allowed = Vec::new();
+            for statement in layer.iter().flat_map(|(_, policy)| &policy.statements) {
+                if trial.has_action(&statement.actions, statement.denies)
+                    && trial.meets_conditions(statement)
+                {
+                    let patterns = statement.resources.iter().flat_map(|listed| &listed.items);
+                    let list = if statement.denies {
+                        &mut scope.denied
+                    } else {
+                        &mut allowed
+                    };
+                    list.push(Listed {
+                        items: patterns
+                            .filter_map(|pattern| Some(pattern.resolve(&trial.facts)?.into_owned()))
+                            .collect(),
+                        is_negated: statement
+                            .resources
+                            .as_ref()
+                            .is_none_or(|listed| listed.is_negated),
+                    });
+                }
+            }
+            scope.allowed.push(allowed);
+        }
+        scope
     }
 }
 
@@ -71,7 +104,18 @@ struct Trial<'a> {
     facts: Facts<'a>,
 }
 
-impl Trial<'_> {
+impl<'a> Trial<'a> {
+    fn new(rights: &'a Rights, need: &'a Need, circumstances: &'a Circumstances<'a>) -> Trial<'a> {
+        Trial {
+            action: need.action.to_ascii_lowercase(),
+            facts: Facts {
+                rights,
+                need,
+                circumstances,
+            },
+        }
+    }
+
     fn denial(&self, layer: Layer, statement: Option<String>) -> Denial {
         let Facts { rights, need, .. } = self.facts;
         Denial {
@@ -121,10 +165,14 @@ impl Trial<'_> {
                 .resources
                 .as_ref()
                 .is_none_or(|listed| self.has_resource(listed, denies))
-            && statement
-                .conditions
-                .iter()
-                .all(|condition| condition.holds(&self.facts, denies))
+            && self.meets_conditions(statement)
+    }
+
+    fn meets_conditions(&self, statement: &Statement) -> bool {
+        statement
+            .conditions
+            .iter()
+            .all(|condition| condition.holds(&self.facts, statement.denies))
     }
 
     fn has_action(&self, listed: &Listed<Vec<u8>>, denies: bool) -> bool {
@@ -141,7 +189,7 @@ impl Trial<'_> {
 
     fn has_resource(&self, listed: &Listed<Pattern>, denies: bool) -> bool {
         let need = self.facts.need;
-        if need.is_anywhere {
+        if need.unknown == Unknown::Resource {
             return denies
                 || (!listed.is_negated && listed.items.iter().any(Pattern::is_everything));
         }
@@ -149,6 +197,11 @@ impl Trial<'_> {
             .items
             .iter()
             .filter_map(|pattern| pattern.resolve(&self.facts));
+        // The call may begin if some of the objects could be allowed.
+        if need.is_prefix && denies == listed.is_negated {
+            let prefix = need.resource.trim_end_matches('*');
+            return patterns.any(|pattern| overlaps(&pattern, prefix)) != listed.is_negated;
+        }
         patterns.any(|pattern| glob(&pattern, &need.resource)) != listed.is_negated
     }
 

@@ -4,18 +4,21 @@
 //! IAM user guide.
 
 mod condition;
+mod context;
 mod denial;
 mod document;
 mod judge;
-mod keys;
+pub mod keys;
 mod need;
 mod pattern;
 mod rights;
+mod scope;
 mod strict_json;
 #[cfg(test)]
 mod tests;
 
 pub use denial::{Denial, Layer};
 pub use document::{Kind, Malformed, Policy};
-pub use need::Need;
+pub use need::{Demand, Lookup, Need};
 pub use rights::{Circumstances, Named, Principal, Rights};
+pub use scope::Scope;

@@ -1,22 +1,70 @@
 //! One right that a call needs.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::document::Policy;
+use serde::{Deserialize, Serialize};
 
-/// An action on a resource, with the condition keys that the service knows.
-#[derive(Debug, Clone)]
+use crate::document::Policy;
+use crate::keys::{ConditionKey, KeyPrefix, aws};
+
+/// The part of a call's context that a service cannot supply.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Unknown {
+    #[default]
+    Nothing,
+    /// The condition keys of the action's own service.
+    ServiceKeys,
+    /// Those, and tags.
+    Keys,
+    /// Those, and the resource itself.
+    Resource,
+}
+
+/// How much the caller's own policies must say. A Deny always refuses, and so does a key policy that leaves the caller out.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Demand {
+    /// They must allow it.
+    #[default]
+    Allow,
+    /// AWS asks for an Allow, and released versions did not. So only `policies = "strict"` does.
+    AllowIfStrict,
+    /// AWS asks for nothing.
+    NoDeny,
+}
+
+/// The facts that the resource's own region and service must add before a need is evaluated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Lookup {
+    /// Its tags, policy and condition keys.
+    Resource,
+    /// Those, and the needs on the KMS key of its data.
+    Data,
+}
+
+/// An action on a resource, with the condition keys that the service knows. Regions exchange it as JSON.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Need {
     /// As in `dynamodb:GetItem`.
     pub action: String,
     /// An ARN, or `*` for an action that has no resource.
     pub resource: String,
     /// Condition keys with their values. A key with several values is repeated.
-    pub keys: Vec<(String, String)>,
+    pub keys: Vec<(Cow<'static, str>, String)>,
     /// The resource's own policy.
     pub policy: Option<Arc<Policy>>,
-    pub(crate) is_anywhere: bool,
-    pub(crate) has_unknown_keys: bool,
+    /// Whether it takes an Allow.
+    pub demand: Demand,
+    /// Set while it is incomplete.
+    pub lookup: Option<Lookup>,
+    /// Whether `resource` ends in a `*` that stands for objects. The service checks each one against a [`Scope`](crate::Scope).
+    pub is_prefix: bool,
+    /// `aws:RequestedRegion`, where that is not the call's.
+    pub region: Option<String>,
+    /// `aws:CalledVia`.
+    pub(crate) via: Option<String>,
+    pub(crate) unknown: Unknown,
 }
 
 impl Need {
@@ -25,10 +73,7 @@ impl Need {
         Need {
             action: action.into(),
             resource: resource.into(),
-            keys: Vec::new(),
-            policy: None,
-            is_anywhere: false,
-            has_unknown_keys: false,
+            ..Need::default()
         }
     }
 
@@ -36,8 +81,8 @@ impl Need {
     /// could apply refuses it. `SERVICE:*` stands for an unknown action.
     pub fn anywhere(action: impl Into<String>) -> Need {
         Need {
-            is_anywhere: true,
-            ..Need::new(action, "*").with_unknown_keys()
+            unknown: Unknown::Resource,
+            ..Need::new(action, "*")
         }
     }
 
@@ -45,32 +90,87 @@ impl Need {
     #[must_use]
     pub fn with_unknown_keys(self) -> Need {
         Need {
-            has_unknown_keys: true,
+            unknown: Unknown::Keys,
+            ..self
+        }
+    }
+
+    /// As [`Need::with_unknown_keys`], for the keys of the action's service alone. Tags are known.
+    #[must_use]
+    pub fn with_unknown_service_keys(self) -> Need {
+        Need {
+            unknown: Unknown::ServiceKeys,
+            ..self
+        }
+    }
+
+    /// A step that a service, such as `rds`, takes for its caller.
+    #[must_use]
+    pub fn via(self, service: &str) -> Need {
+        Need {
+            via: Some(format!("{service}.amazonaws.com")),
+            ..self
+        }
+    }
+
+    /// Sets [`Need::is_prefix`].
+    #[must_use]
+    pub fn for_each_object(self) -> Need {
+        Need {
+            is_prefix: true,
+            ..self
+        }
+    }
+
+    /// Sets the demand.
+    #[must_use]
+    pub fn demanding(self, demand: Demand) -> Need {
+        Need { demand, ..self }
+    }
+
+    /// Leaves it to the resource's owner to complete it.
+    #[must_use]
+    pub fn looked_up(self, lookup: Lookup) -> Need {
+        Need {
+            lookup: Some(lookup),
+            ..self
+        }
+    }
+
+    /// Counts as a call to the region in the resource's ARN.
+    #[must_use]
+    pub fn in_resource_region(self) -> Need {
+        Need {
+            region: self.resource.split(':').nth(3).map(str::to_owned),
             ..self
         }
     }
 
     /// Adds a condition key. It is absent if it has no values.
     #[must_use]
-    pub fn key(mut self, name: &str, values: impl IntoIterator<Item: ToString>) -> Need {
+    pub fn key(mut self, name: ConditionKey, values: impl IntoIterator<Item: ToString>) -> Need {
         self.keys.extend(
             values
                 .into_iter()
-                .map(|value| (name.to_owned(), value.to_string())),
+                .map(|value| (name.0.into(), value.to_string())),
         );
         self
     }
 
-    /// Adds a key `PREFIX/NAME` for each tag.
+    /// Adds a key with this prefix for each tag.
     #[must_use]
     pub fn tags(
-        self,
-        prefix: &str,
+        mut self,
+        prefix: KeyPrefix,
         tags: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> Need {
-        tags.into_iter().fold(self, |need, (name, value)| {
-            need.key(&format!("{prefix}/{}", name.as_ref()), [value.as_ref()])
-        })
+        for (name, value) in tags {
+            self.keys.push((
+                [prefix.0, name.as_ref()].concat().into(),
+                value.as_ref().to_owned(),
+            ));
+        }
+        self
     }
 
     /// Adds `aws:ResourceTag`.
@@ -79,7 +179,7 @@ impl Need {
         self,
         tags: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> Need {
-        self.tags("aws:ResourceTag", tags)
+        self.tags(aws::ResourceTag, tags)
     }
 
     /// Adds `aws:RequestTag` and `aws:TagKeys`.
@@ -89,8 +189,8 @@ impl Need {
         tags: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> Need {
         tags.into_iter().fold(self, |need, tag| {
-            need.key("aws:TagKeys", [tag.0.as_ref()])
-                .tags("aws:RequestTag", [tag])
+            need.key(aws::TagKeys, [tag.0.as_ref()])
+                .tags(aws::RequestTag, [tag])
         })
     }
 

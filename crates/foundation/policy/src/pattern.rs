@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::context::{Facts, Key};
 use crate::document::Malformed;
-use crate::keys::{Facts, Key};
 
 /// The wildcards are bytes that UTF-8 never has, so the value of a variable cannot become one.
 const ANY: u8 = 0xff;
@@ -76,7 +76,7 @@ impl Pattern {
     pub(crate) fn reads_request(&self) -> bool {
         self.0
             .iter()
-            .any(|piece| matches!(piece, Piece::Variable(key, _) if key.is_of_request))
+            .any(|piece| matches!(piece, Piece::Variable(key, _) if key.is_of_request()))
     }
 
     /// None if a variable has no single value. Such a pattern matches nothing.
@@ -101,6 +101,14 @@ impl Pattern {
 
 /// Matches without recursion, in at most the product of the two lengths.
 pub(crate) fn glob(pattern: &[u8], text: &str) -> bool {
+    // Most patterns are literal up to their end, or up to a last star.
+    if pattern == text.as_bytes()
+        || pattern
+            .strip_suffix(&[ANY])
+            .is_some_and(|start| text.as_bytes().starts_with(start))
+    {
+        return true;
+    }
     let after_char = |at: usize| {
         (at + 1..text.len())
             .find(|next| text.is_char_boundary(*next))
@@ -115,12 +123,27 @@ pub(crate) fn glob(pattern: &[u8], text: &str) -> bool {
             (Some(byte), _) if *byte == text.as_bytes()[t] => (p, t) = (p + 1, t + 1),
             (_, Some((after_star, from))) => {
                 (p, t) = (after_star, after_char(from));
+                if pattern[p].is_ascii() {
+                    let ahead = text.bytes().skip(t).position(|byte| byte == pattern[p]);
+                    t = ahead.map_or(text.len(), |ahead| t + ahead);
+                }
                 last_star = Some((p, t));
             }
             (_, None) => return false,
         }
     }
     pattern[p..].iter().all(|byte| *byte == ANY)
+}
+
+/// Whether the pattern may match a text that begins with `prefix`.
+pub(crate) fn overlaps(pattern: &[u8], prefix: &str) -> bool {
+    let differing = pattern
+        .iter()
+        .zip(prefix.bytes())
+        .find(|(own, other)| *own != other);
+    differing.map_or(pattern.len() >= prefix.len(), |(own, _)| {
+        [ANY, ONE].contains(own)
+    })
 }
 
 /// Matches the six parts of an ARN one by one. A shorter pattern's last part stands for the rest.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+use crate::keys;
 use crate::pattern::{glob, wildcards};
-use crate::{Circumstances, Kind, Named, Need, Policy, Principal, Rights};
+use crate::{Circumstances, Demand, Kind, Named, Need, Policy, Principal, Rights};
 
 const ROLE: &str = "arn:aws:iam::123456789012:role/app";
 const SESSION: &str = "arn:aws:sts::123456789012:assumed-role/app/one";
@@ -61,7 +62,7 @@ fn conditions_hold_as_the_guide_says() {
         let rights = session(&[
             json!({ "Condition": { operator: { "AWS:tagkeys": Vec::from_iter(own.split(' ')) } } }),
         ]);
-        let need = Need::new("rds:Any", "*").key("aws:TagKeys", given.split_whitespace());
+        let need = Need::new("rds:Any", "*").key(keys::aws::TagKeys, given.split_whitespace());
         assert_eq!(allows(&rights, &need), holds, "{operator} {own} on {given}");
     }
 }
@@ -173,5 +174,66 @@ fn all_short_patterns_match_as_their_definition_does() {
             plain(pattern, text),
             "{pattern:?} {text:?}"
         );
+    }
+}
+
+#[test]
+fn a_scope_decides_each_object_below_a_prefix() {
+    let below = |prefix: &str| Need {
+        is_prefix: true,
+        ..Need::new("s3:GetObject", format!("arn:aws:s3:::b/{prefix}*"))
+    };
+    for statements in [
+        vec![
+            json!({}),
+            json!({"Effect": "Deny", "Resource": "arn:aws:s3:::*/closed/*"}),
+        ],
+        vec![
+            json!({}),
+            json!({"Effect": "Deny", "NotResource": "arn:aws:s3:::b/open/*"}),
+        ],
+        vec![json!({"NotResource": "arn:aws:s3:::b/closed/*"})],
+        vec![json!({"Resource": "arn:aws:s3:::b/open/a"})],
+    ] {
+        let rights = session(&statements);
+        assert!(
+            allows(&rights, &below("")) && !allows(&rights, &below("closed/")),
+            "{statements:?}"
+        );
+        let scope = rights.scope(&below(""), &Circumstances::default());
+        assert!(
+            scope.admits("arn:aws:s3:::b/open/a") && !scope.admits("arn:aws:s3:::b/closed/a"),
+            "{statements:?}"
+        );
+    }
+}
+
+#[test]
+fn a_step_without_an_allow_still_meets_denies_and_key_policies() {
+    let step = Need::new("kms:Decrypt", "*").demanding(Demand::AllowIfStrict);
+    assert!(allows(&session(&[]), &step));
+    assert!(!allows(&session(&[json!({"Effect": "Deny"})]), &step));
+    let (_, of_another) = policy(
+        Kind::Key,
+        &json!({"Principal": {"AWS": "arn:aws:iam::123456789012:user/other"}}),
+    );
+    let sent = json!(step.under(Some(of_another)));
+    assert!(!allows(
+        &session(&[json!({})]),
+        &serde_json::from_value(sent).unwrap()
+    ));
+}
+
+#[test]
+fn a_step_has_its_service_and_its_region() {
+    let direct = Need::new("kms:Decrypt", "arn:aws:kms:eu-west-1:123456789012:key/a");
+    let step = direct.clone().via("rds").in_resource_region();
+    for (key, value) in [
+        ("aws:CalledVia", "rds.amazonaws.com"),
+        ("aws:ViaAWSService", "true"),
+        ("aws:RequestedRegion", "eu-west-1"),
+    ] {
+        let rights = session(&[json!({"Condition": {"StringEquals": {key: value}}})]);
+        assert!(allows(&rights, &step) && !allows(&rights, &direct), "{key}");
     }
 }

@@ -1,11 +1,14 @@
 //! How a service tells the front door what a call is, and which rights it needs.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use http::StatusCode;
 
-use quorate_base::Boxed;
-pub use quorate_policy::{Kind as PolicyKind, Malformed, Need, Policy};
+use quorate_base::{Boxed, RegionName};
+pub use quorate_policy::{
+    Demand, Kind as PolicyKind, Lookup, Malformed, Need, Policy, Scope, keys,
+};
 
 use crate::error::{FrontDoorError, UNAVAILABLE};
 use crate::service::Call;
@@ -19,6 +22,8 @@ pub struct SecureTransport;
 pub enum Effect {
     /// Recorded only if it is refused.
     Read,
+    /// A read of secrets or logs, or a use of a key. Always recorded.
+    SensitiveRead,
     /// Always recorded.
     Change,
     /// As `Read`. Its parameters are users' data, and are never recorded.
@@ -31,26 +36,29 @@ pub enum Effect {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
     /// As in `CreateTable`.
-    pub name: String,
+    pub name: Cow<'static, str>,
     /// Its kind.
     pub effect: Effect,
+    /// The members whose values its audit record shows.
+    pub shown: &'static [&'static str],
 }
 
 impl Operation {
-    /// An operation whose verb says whether it only reads.
+    /// An operation that Quorate does not offer. Only its verb can tell whether it changes something.
     #[must_use]
-    pub fn named(name: &str) -> Operation {
+    pub fn foreign(name: &str) -> Operation {
         let verbs = ["Describe", "Download", "Get", "List", "Lookup", "Simulate"];
         let reads = verbs.iter().any(|verb| name.starts_with(verb));
         Operation::new(name, if reads { Effect::Read } else { Effect::Change })
     }
 
-    /// An operation of a given kind.
+    /// An operation whose audit record shows no values.
     #[must_use]
     pub fn new(name: &str, effect: Effect) -> Operation {
         Operation {
-            name: name.to_owned(),
+            name: name.to_owned().into(),
             effect,
+            shown: &[],
         }
     }
 }
@@ -99,13 +107,16 @@ pub fn unavailable(why: impl ToString) -> FrontDoorError {
 /// The right to hand a role to a service, such as `rds`.
 #[must_use]
 pub fn pass_role(role: &str, service: &str) -> Need {
-    Need::new("iam:PassRole", role).key("iam:PassedToService", [format!("{service}.amazonaws.com")])
+    Need::new("iam:PassRole", role).key(
+        keys::iam::PassedToService,
+        [format!("{service}.amazonaws.com")],
+    )
 }
 
 /// The needs of a call that also sets or removes tags, in a service that has `TagResource` and `UntagResource`.
 #[must_use]
 pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[String]) -> Vec<Need> {
-    let need = need.request_tags(added).key("aws:TagKeys", removed);
+    let need = need.request_tags(added).key(keys::aws::TagKeys, removed);
     let (service, _) = need.action.split_once(':').unwrap_or_default();
     let mut needs = vec![need.clone()];
     needs.extend((!added.is_empty()).then(|| need.for_action(format!("{service}:TagResource"))));
@@ -114,8 +125,8 @@ pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[Str
     needs
 }
 
-/// Whether a list of names, with white space between them, has this one.
-#[must_use]
-pub fn is_among(name: &str, names: &str) -> bool {
-    names.split_ascii_whitespace().any(|known| known == name)
+/// The regions and services that own resources.
+pub trait Owners: Send + Sync {
+    /// Carries out a need's [`Lookup`], for a call to the region `from`. The result replaces the need, and may have lookups of its own.
+    fn complete<'a>(&'a self, from: &'a RegionName, need: Need) -> Needs<'a>;
 }

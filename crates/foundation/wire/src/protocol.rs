@@ -101,7 +101,7 @@ impl Protocol {
     }
 }
 
-fn respond(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response<Bytes> {
+pub(crate) fn respond(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response<Bytes> {
     let mut response = Response::new(Bytes::from(body));
     *response.status_mut() = status;
     response

@@ -143,6 +143,13 @@ impl Form {
         }
     }
 
+    /// All names with their values.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.values
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.text.as_str()))
+    }
+
     /// The names of the parameters that have a value and were not read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
         let is_unread =

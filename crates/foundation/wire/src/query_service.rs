@@ -9,6 +9,7 @@ use quorate_base::{AccountId, RegionName};
 
 use crate::access::{Depth, Need, Needs, Operation};
 use crate::error::FrontDoorError;
+use crate::model::Operations;
 use crate::query::{Form, Params, QueryError};
 use crate::query_response;
 use crate::service::{Answer, Call, Service};
@@ -16,7 +17,7 @@ use crate::xml::Element;
 
 /// The header of an answer that names the members of the request that played no part in it. AWS ignores a member that it does not
 /// know, and so does Quorate, but not in silence.
-const IGNORED_HEADER: &str = "x-quorate-ignored";
+pub(crate) const IGNORED_HEADER: &str = "x-quorate-ignored";
 /// The most names in that header.
 const IGNORED_MAX: usize = 32;
 
@@ -41,6 +42,8 @@ pub trait QueryApi: 'static {
     const SIGNING_NAME: &'static str;
     /// The namespace of every answer; its date is the API's version.
     const NAMESPACE: &'static str;
+    /// The actions that it offers.
+    type Op: Operations;
     /// The service's handle on one region.
     type Region: Send + Sync;
     /// Why an action was refused or failed.
@@ -111,7 +114,7 @@ impl<A: QueryApi> QueryService<A> {
         let action = asked.action;
         let result = A::perform(asked).await?;
         let mut response = query_response::success(action, A::NAMESPACE, result, &call.request_id);
-        if let Some(names) = ignored(&form) {
+        if let Some(names) = ignored(form.unread()) {
             response.headers_mut().insert(IGNORED_HEADER, names);
         }
         Ok(response)
@@ -124,7 +127,8 @@ impl<A: QueryApi> Service for QueryService<A> {
     }
 
     fn operation(&self, call: &Call) -> Option<Operation> {
-        query_operation(call)
+        let form = Form::of_request(&call.target, &call.body).ok()?;
+        form.root().text("Action").map(A::Op::audited)
     }
 
     fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
@@ -167,20 +171,15 @@ impl<A: QueryApi> Service for QueryService<A> {
     }
 }
 
-/// The `Action` of a Query request.
-#[must_use]
-pub fn query_operation(call: &Call) -> Option<Operation> {
-    let form = Form::of_request(&call.target, &call.body).ok()?;
-    form.root().text("Action").map(Operation::named)
-}
-
 /// The value of [`IGNORED_HEADER`]; none if every member was read.
-fn ignored(form: &Form) -> Option<HeaderValue> {
+pub(crate) fn ignored<'a>(unread: impl Iterator<Item = &'a str>) -> Option<HeaderValue> {
     // A signature in the query has hyphens in its names.
     let is_member = |name: &&str| {
-        *name != "Version" && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
+        !["Action", "Version"].contains(name)
+            && name.len() <= 512
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
     };
-    let names: Vec<&str> = form.unread().filter(is_member).take(IGNORED_MAX).collect();
+    let names: Vec<&str> = unread.filter(is_member).take(IGNORED_MAX).collect();
     let value = HeaderValue::from_str(&names.join(", "));
     Some(value.expect("letters, digits and dots fit a header")).filter(|value| !value.is_empty())
 }

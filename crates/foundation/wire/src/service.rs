@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Response};
 use quorate_base::{AccountId, RegionName};
 
-use crate::access::{Depth, Needs, Operation, target_operation};
+use crate::access::{Depth, Needs, Operation, Scope, target_operation};
 
 /// One signed request, its signature already checked.
 #[derive(Debug, Clone)]
@@ -68,7 +68,7 @@ pub trait Service: Send + Sync {
 
     /// The operation that a call asks for. It is asked for every call, so it must be cheap.
     fn operation(&self, call: &Call) -> Option<Operation> {
-        target_operation(call).map(Operation::named)
+        target_operation(call).map(Operation::foreign)
     }
 
     /// The rights that a call needs. It must resolve names exactly as [`Service::call`] does, and change nothing.
@@ -79,6 +79,11 @@ pub trait Service: Send + Sync {
 
     /// Answers one call.
     fn call(&self, call: Call) -> Answer<'_>;
+
+    /// Answers a call that has a need on a prefix. It must touch only the objects within the scope.
+    fn call_within(&self, call: Call, _scope: Scope) -> Answer<'_> {
+        self.call(call)
+    }
 
     /// An error that the gateway found before the service could be asked (a bad signature, a body too
     /// large), in the protocol of this service.

@@ -31,7 +31,7 @@ pub fn read_tags(params: &Params<'_>) -> Result<Vec<Tag>, InputError> {
     for given in params.structures("Tags", "Tag") {
         let key = given.required("Key")?.to_owned();
         let value = given.raw("Value").unwrap_or_default().to_owned();
-        check(&key, &value)?;
+        check_tag(&key, &value)?;
         if !keys.insert(key.clone()) {
             return Err(InputError::Invalid(format!(
                 "The tag key {key} is given more than once."
@@ -74,7 +74,8 @@ pub fn tag_list(tags: &[Tag]) -> Element {
     })
 }
 
-fn check(key: &str, value: &str) -> Result<(), InputError> {
+/// Checks the length and the characters of one tag.
+pub fn check_tag(key: &str, value: &str) -> Result<(), InputError> {
     let allowed = |c: char| c.is_alphanumeric() || c.is_whitespace() || "_.:/=+-@".contains(c);
     let problem = if key.chars().count() > KEY_CHARS_MAX {
         format!("The tag key {key} is longer than {KEY_CHARS_MAX} characters.")

@@ -1,10 +1,10 @@
 //! The capacity that a target should have. Pure.
 
 use quorate_base::UnixMillis;
+use quorate_wire::frame::Refusal;
 
 use crate::dimension::Kind;
 use crate::model::{Activity, Adjustment, Rule, Status, Steps, Suspension, Target, Tracking};
-use crate::refusal::Refusal;
 
 /// Minutes in a row below the target before capacity is taken away.
 pub(crate) const LOW_MINUTES: u64 = 15;

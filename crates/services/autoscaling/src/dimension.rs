@@ -2,9 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use quorate_wire::frame::Refusal;
 use serde::{Deserialize, Serialize};
-
-use crate::refusal::Refusal;
 
 /// The namespaces whose resources are here.
 pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];

@@ -6,7 +6,7 @@ mod api;
 mod decide;
 mod dimension;
 mod model;
-mod refusal;
+
 mod region;
 mod resources;
 mod scaler;

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use quorate_wire::frame::Refusal;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,7 +12,6 @@ use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Record, View, key_of};
 
 use crate::dimension::Scalable;
-use crate::refusal::Refusal;
 use crate::schedule::next_s;
 
 const ACTIVITIES_MAX: usize = 30;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use quorate_base::{AccountId, RegionName};
 use quorate_control::Catalog;
 use quorate_wire::client::Client;
+use quorate_wire::frame::Refusal;
 use quorate_wire::service::Service;
 
 use crate::model::Target;
-use crate::refusal::Refusal;
 
 /// The parts of one region that the service needs.
 pub struct ScalingRegion {

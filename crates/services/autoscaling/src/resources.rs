@@ -1,5 +1,6 @@
 //! Reads and sets the capacity of a resource through its service's API.
 
+use quorate_wire::frame::{Refusal, require};
 use serde_json::{Value, json};
 
 use quorate_wire::client::{CACHES, Client, RDS, Refused, at, text, texts};
@@ -7,7 +8,6 @@ use quorate_wire::client::{CACHES, Client, RDS, Refused, at, text, texts};
 use crate::decide::Capacity;
 use crate::dimension::{Kind, Scalable};
 use crate::model::Activity;
-use crate::refusal::{Refusal, require};
 
 /// As at AWS, only readers with such names are ever removed.
 const OWN_READER: &str = "application-autoscaling-";
@@ -80,10 +80,10 @@ async fn table(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
             .map(|name| (name, owner["ProvisionedThroughput"][name].clone())),
     );
     let present = units[units_name(of.kind)].as_u64().unwrap_or(0) as u32;
-    require(
-        present > 0,
-        "Validation failed for scalable target. Reason: PAY_PER_REQUEST table mode is not scalable.",
-    )?;
+    require(present > 0, || {
+        "Validation failed for scalable target. Reason: PAY_PER_REQUEST table mode is not scalable."
+            .into()
+    })?;
     let is_active = table["TableStatus"] == "ACTIVE" && owner[status] == "ACTIVE";
     Ok(Resource {
         capacity: Capacity {
@@ -107,7 +107,7 @@ async fn cluster(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal
         .await?;
     require(
         text(&cluster, "DBCluster.Engine").starts_with("aurora"),
-        "Only the readers of an Aurora DB cluster scale.",
+        || "Only the readers of an Aurora DB cluster scale.".into(),
     )?;
     let name = |instance: &Value| text(instance, "DBInstanceIdentifier");
     let members = at(&cluster, "DBCluster.DBClusterMembers.DBClusterMember");
@@ -158,7 +158,7 @@ async fn group(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
         .await?;
     require(
         text(&group, "ReplicationGroup.ClusterEnabled") == "true",
-        "Only a replication group with cluster mode enabled scales.",
+        || "Only a replication group with cluster mode enabled scales.".into(),
     )?;
     let shards = at(&group, "ReplicationGroup.NodeGroups.NodeGroup");
     let members = shards

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use quorate_wire::frame::Refusal;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Contested, Stored, Txn};
 
 use crate::decide::{apply_schedules, decide_change, decide_status};
 use crate::model::{Status, Target};
-use crate::refusal::Refusal;
 use crate::region::ScalingRegion;
 use crate::resources::{Resource, describe};
 use crate::signals::wishes;

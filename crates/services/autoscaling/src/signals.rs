@@ -1,5 +1,6 @@
 //! The capacities that a target's policies want, by CloudWatch's metrics and alarms.
 
+use quorate_wire::frame::Refusal;
 use serde_json::{Value, json};
 
 use quorate_wire::client::at;
@@ -7,7 +8,6 @@ use quorate_wire::client::at;
 use crate::decide::{LOW_MINUTES, step, track};
 use crate::dimension::{Kind, Scalable};
 use crate::model::{Aggregation, Rule, Steps, Target, Tracking};
-use crate::refusal::Refusal;
 use crate::region::ScalingRegion;
 
 pub(crate) async fn wishes<'t>(

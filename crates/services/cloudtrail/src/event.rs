@@ -26,7 +26,7 @@ pub enum Class {
     Refusal,
     /// Calls without a valid signature.
     Unauthenticated,
-    /// Forwarded changes, sessions, and changes of data.
+    /// Forwarded changes, sessions, sensitive reads, and changes of data.
     Bulk,
 }
 
@@ -69,7 +69,7 @@ impl Event {
             "eventType": "AwsApiCall",
             "eventCategory": if is_data { "Data" } else { "Management" },
             "managementEvent": !is_data,
-            "readOnly": matches!(operation.effect, Effect::Read | Effect::DataRead),
+            "readOnly": matches!(operation.effect, Effect::Read | Effect::SensitiveRead | Effect::DataRead),
             "awsRegion": format!("{:.64}", call.region),
             "sourceIPAddress": call.source.map(|ip| ip.to_canonical()),
             "userAgent": call.user_agent.map(|agent| format!("{agent:.80}")),
@@ -79,8 +79,8 @@ impl Event {
             "responseElements": null,
         });
         Event {
-            // Every key may ask for sessions, without end.
-            class: if is_data || service == "sts" {
+            // Every key may ask for sessions or secrets, without end.
+            class: if is_data || service == "sts" || operation.effect == Effect::SensitiveRead {
                 Class::Bulk
             } else {
                 Class::Change
@@ -103,8 +103,13 @@ impl Event {
             user_agent: Some("quorate"),
             ..Circumstances::default()
         };
-        Event::new(service, &Operation::named(operation), &call, "")
-            .by("", Some(&Rights::root(account.as_str())))
+        Event::new(
+            service,
+            &Operation::new(operation, Effect::Change),
+            &call,
+            "",
+        )
+        .by("", Some(&Rights::root(account.as_str())))
     }
 
     /// Names the caller. It has no rights if its signature was not valid.
@@ -154,9 +159,9 @@ impl Event {
 
     /// Adds the parameters of a management call, without secrets.
     #[must_use]
-    pub fn with_parameters(mut self, call: &Call) -> Event {
+    pub fn with_parameters(mut self, call: &Call, operation: &Operation) -> Event {
         if self.body["managementEvent"] == true {
-            self.body["requestParameters"] = parameters::shown(call);
+            self.body["requestParameters"] = parameters::shown(call, operation.shown);
         }
         self
     }

@@ -4,6 +4,7 @@
 
 mod event;
 mod lookup;
+mod model;
 mod parameters;
 mod service;
 mod trail;

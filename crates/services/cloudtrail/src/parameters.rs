@@ -1,4 +1,4 @@
-//! The parameters of a call as a record shows them. Only members of kinds that are known to be harmless keep their values.
+//! The parameters of a call as a record shows them. Only the members that its operation lists keep their values.
 
 use serde_json::{Map, Value, json};
 
@@ -9,18 +9,26 @@ use quorate_wire::service::Call;
 const HIDDEN: &str = "HIDDEN_DUE_TO_SECURITY_REASONS";
 const BODY_BYTES_MAX: usize = 256 << 10;
 const SHOWN_BYTES_MAX: usize = 4_096;
-/// The ends of the names of members whose values are shown.
-const SHOWN: &str = "arn arns az capacity class count days dimension enabled encrypted engine failover family id identifier ids \
-    immediately mode name names namespace path period policy policydocument port protection seconds snapshot status storage type \
-    units version window zone";
-/// Members in which users choose the names too.
-const OPAQUE: [&str; 2] = ["tags", "encryptioncontext"];
 
-pub(crate) fn shown(call: &Call) -> Value {
+pub(crate) fn shown(call: &Call, members: &[&str]) -> Value {
     let all = (call.body.len() <= BODY_BYTES_MAX)
         .then(|| read(call))
         .flatten();
-    let shown = all.map(|all| hide("", all.into()));
+    let show = |(name, value): (String, Value)| {
+        let is_shown = name
+            .split('.')
+            .next()
+            .is_some_and(|member| members.contains(&member));
+        (
+            small_first(&name),
+            if is_shown {
+                respelled(&name, value)
+            } else {
+                HIDDEN.into()
+            },
+        )
+    };
+    let shown = all.map(|all| Value::from_iter(all.into_iter().map(show)));
     shown
         .filter(|shown| shown.to_string().len() <= SHOWN_BYTES_MAX)
         .unwrap_or_else(|| json!({ "omitted": true }))
@@ -47,22 +55,16 @@ fn read(call: &Call) -> Option<Map<String, Value>> {
     )
 }
 
-fn hide(name: &str, value: Value) -> Value {
-    let mut parts = name
-        .rsplit('.')
-        .filter(|part| *part != "member" && part.parse::<u32>().is_err());
-    let field = parts.next().unwrap_or_default().to_ascii_lowercase();
+/// The keys of tags and of encryption contexts are the user's, and keep their spelling.
+fn respelled(name: &str, value: Value) -> Value {
+    let has_own_keys = name.eq_ignore_ascii_case("tags") || name.ends_with("EncryptionContext");
     match value {
-        _ if OPAQUE.iter().any(|word| field.contains(word)) => HIDDEN.into(),
-        Value::Object(members) => members
+        Value::Object(members) if !has_own_keys => members
             .into_iter()
-            .map(|(name, value)| (small_first(&name), hide(&name, value)))
+            .map(|(name, value)| (small_first(&name), respelled(&name, value)))
             .collect(),
-        Value::Array(items) => items.into_iter().map(|item| hide(name, item)).collect(),
-        _ if value.is_boolean() || SHOWN.split_whitespace().any(|end| field.ends_with(end)) => {
-            value
-        }
-        _ => HIDDEN.into(),
+        Value::Array(items) => items.into_iter().map(|item| respelled("", item)).collect(),
+        other => other,
     }
 }
 

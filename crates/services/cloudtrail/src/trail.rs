@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use quorate_wire::access::Effect;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
@@ -168,7 +169,12 @@ impl RegionTrail {
             };
             let mut event = Event {
                 class,
-                ..Event::new("cloudtrail", &Operation::named("EventsDropped"), &now, "")
+                ..Event::new(
+                    "cloudtrail",
+                    &Operation::new("EventsDropped", Effect::Change),
+                    &now,
+                    "",
+                )
             };
             event.remark("count", &count.to_string());
             queue.push(&event);
@@ -220,7 +226,7 @@ mod tests {
         let trail = Trail::start([("us-east-1".parse().unwrap(), catalog.clone())]);
         let change = Event::new(
             "rds",
-            &Operation::named("DeleteDBInstance"),
+            &Operation::new("DeleteDBInstance", Effect::Change),
             &Circumstances::default(),
             "",
         );

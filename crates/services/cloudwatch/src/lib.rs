@@ -10,6 +10,6 @@ mod refusal;
 mod region;
 
 pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms};
-pub use api::CloudWatchService;
+pub use api::{CloudWatchService, complete};
 pub use history::{History, Keeper};
 pub use region::{Notifier, WatchRegion};

@@ -3,6 +3,8 @@
 use std::future::Future;
 use std::time::Duration;
 
+use quorate_wire::frame::Refusal;
+
 use crate::error::CatalogError;
 
 /// How often something is tried.
@@ -19,6 +21,22 @@ pub trait Contested {
 impl Contested for CatalogError {
     fn is_conflict(&self) -> bool {
         matches!(self, CatalogError::Conflict { .. })
+    }
+}
+
+impl Contested for Refusal {
+    fn is_conflict(&self) -> bool {
+        matches!(self, Refusal::Contested(_))
+    }
+}
+
+impl From<CatalogError> for Refusal {
+    fn from(error: CatalogError) -> Refusal {
+        if error.is_conflict() {
+            Refusal::Contested(error.to_string())
+        } else {
+            Refusal::Unavailable(error.to_string())
+        }
     }
 }
 

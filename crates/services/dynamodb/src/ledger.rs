@@ -101,6 +101,7 @@ pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
             changed_at: now,
         }),
         resource_policy: None,
+        former_key_regions: Vec::new(),
         resource_policy_revision: 0,
         taps: Default::default(),
         filling: None,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_wire::frame::TagMap;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{AccountId, RegionName, UnixMillis, ZoneName};
 use quorate_control::Record;
 
 use crate::catalogue::{self, Deed};
-use crate::tags::Tags;
 use crate::template::Plan;
 use crate::verdict::Finding;
 use crate::world::{Fault, Hold, Kind};
@@ -19,7 +19,7 @@ pub(crate) struct Experiment {
     pub(crate) template_id: String,
     pub(crate) account: AccountId,
     pub(crate) plan: Plan,
-    pub(crate) tags: Tags,
+    pub(crate) tags: TagMap,
     /// Whether it only resolves its targets: `actionsMode` is `skip-all`.
     pub(crate) is_preview: bool,
     pub(crate) progress: Progress,

@@ -7,10 +7,10 @@ mod alarms;
 mod api;
 mod catalogue;
 mod experiment;
-mod refusal;
+
 mod region;
 mod run;
-mod tags;
+
 mod targets;
 mod template;
 mod verdict;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName, ZoneName};
 use quorate_control::Catalog;
+use quorate_wire::frame::Refusal;
 use quorate_wire::service::Service;
 
-use crate::refusal::Refusal;
 use crate::world::World;
 
 /// What the services need of one region.

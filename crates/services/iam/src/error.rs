@@ -1,6 +1,7 @@
 //! The errors of IAM and STS.
 
 use http::StatusCode;
+use quorate_wire::frame::{Codes, Refusal};
 
 use quorate_control::{CatalogError, Contested};
 use quorate_policy::Malformed;
@@ -10,6 +11,7 @@ use quorate_wire::query::QueryError;
 pub(crate) type Result<T, E = IamError> = std::result::Result<T, E>;
 
 quorate_wire::error_table!(IamError {
+    Frame(error: FrontDoorError) => (error.status, error.code), "{}", error.message;
     Query(error: QueryError) => (error.status(), error.code()), "{error}";
     Catalog(error: CatalogError) => UNAVAILABLE, "{error}";
     Invalid(why: String) => bad("ValidationError"), "{why}";
@@ -24,8 +26,14 @@ quorate_wire::error_table!(IamError {
     UnknownKey => (StatusCode::FORBIDDEN, "InvalidClientTokenId"), "The security token included in the request is invalid.";
     UnknownToken => (StatusCode::FORBIDDEN, "InvalidClientTokenId"), "The security token included in the request is invalid. A session token must come from Quorate's STS, with its own key (unset AWS_SESSION_TOKEN). `quorate up --test` accepts any.";
     Expired => (StatusCode::FORBIDDEN, "ExpiredToken"), "The security token included in the request is expired";
-    NotOffered(code: &'static str, action: String) => bad(code), "Quorate does not offer {action:.128}. The setting `forward` names an endpoint for the rest of IAM and STS.";
 });
+
+pub(crate) const CODES: Codes = Codes {
+    missing: bad("MissingParameter"),
+    wrong_type: bad("InvalidParameterValue"),
+    not_offered: bad("ServiceNotOffered"),
+    ..Codes::with_invalid("ValidationError")
+};
 
 pub(crate) fn require(holds: bool, why: &str) -> Result<()> {
     holds
@@ -42,6 +50,18 @@ pub(crate) fn within(count: usize, quota: &'static str, max: usize) -> Result<()
 impl From<CatalogError> for IamError {
     fn from(error: CatalogError) -> IamError {
         IamError::Catalog(error)
+    }
+}
+
+impl From<Refusal> for IamError {
+    fn from(error: Refusal) -> IamError {
+        IamError::Frame(CODES.error(&error))
+    }
+}
+
+impl From<IamError> for Refusal {
+    fn from(error: IamError) -> Refusal {
+        Refusal::Coded(error.into())
     }
 }
 

@@ -135,6 +135,8 @@ pub(crate) struct Entity {
 pub(crate) struct Key {
     pub(crate) secret: String,
     pub(crate) is_active: bool,
+    #[serde(default)]
+    pub(crate) deactivations: u64,
     pub(crate) created_at: UnixMillis,
 }
 
@@ -180,6 +182,7 @@ impl Entity {
             Key {
                 secret,
                 is_active: true,
+                deactivations: 0,
                 created_at: UnixMillis::now(),
             },
         );

@@ -2,18 +2,19 @@
 
 use quorate_control::{CatalogError, Stored, View};
 use quorate_wire::access::Need;
+use quorate_wire::access::{Demand, Lookup, keys};
 
 use crate::key::{KmsKey, SYMMETRIC};
 use crate::names::{Alias, find};
 
 /// Adds the condition keys that all our keys have alike.
 pub(crate) fn with_spec(need: Need) -> Need {
-    need.key("kms:KeySpec", [SYMMETRIC])
-        .key("kms:CustomerMasterKeySpec", [SYMMETRIC])
-        .key("kms:KeyUsage", ["ENCRYPT_DECRYPT"])
-        .key("kms:CustomerMasterKeyUsage", ["ENCRYPT_DECRYPT"])
-        .key("kms:KeyOrigin", ["AWS_KMS"])
-        .key("kms:MultiRegion", [false])
+    need.key(keys::kms::KeySpec, [SYMMETRIC])
+        .key(keys::kms::CustomerMasterKeySpec, [SYMMETRIC])
+        .key(keys::kms::KeyUsage, ["ENCRYPT_DECRYPT"])
+        .key(keys::kms::CustomerMasterKeyUsage, ["ENCRYPT_DECRYPT"])
+        .key(keys::kms::KeyOrigin, ["AWS_KMS"])
+        .key(keys::kms::MultiRegion, [false])
 }
 
 pub(crate) fn on_key(
@@ -21,13 +22,35 @@ pub(crate) fn on_key(
     operation: &str,
     key: &Stored<KmsKey>,
 ) -> Result<Need, CatalogError> {
-    let aliases = view.select(|alias: &Alias| alias.target == key.id)?;
-    Ok(
-        with_spec(Need::new(format!("kms:{operation}"), &key.record.arn))
-            .key("kms:ResourceAliases", aliases.iter().map(|alias| &alias.id))
-            .resource_tags(&key.record.tags)
-            .under(Some(key.record.access.judged())),
+    with_key(
+        view,
+        Need::new(format!("kms:{operation}"), &key.record.arn),
+        key,
     )
+}
+
+/// Adds the policy, tags and aliases of the need's key. A key that this region does not have needs nothing.
+///
+/// # Errors
+/// When the catalog's records cannot be read.
+pub fn complete(view: &View, need: Need) -> Result<Vec<Need>, CatalogError> {
+    let key = find::<KmsKey>(view, &need.resource)?;
+    key.map(|key| with_key(view, need, &key))
+        .into_iter()
+        .collect()
+}
+
+fn with_key(view: &View, mut need: Need, key: &Stored<KmsKey>) -> Result<Need, CatalogError> {
+    // It may have named an alias.
+    need.resource.clone_from(&key.record.arn);
+    let aliases = view.select(|alias: &Alias| alias.target == key.id)?;
+    Ok(with_spec(need)
+        .key(
+            keys::kms::ResourceAliases,
+            aliases.iter().map(|alias| &alias.id),
+        )
+        .resource_tags(&key.record.tags)
+        .under(Some(key.record.access.judged())))
 }
 
 pub(crate) fn with_context<'a>(
@@ -35,10 +58,10 @@ pub(crate) fn with_context<'a>(
     context: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Need {
     context.into_iter().fold(
-        need.key("kms:EncryptionAlgorithm", [SYMMETRIC]),
+        need.key(keys::kms::EncryptionAlgorithm, [SYMMETRIC]),
         |need, (name, value)| {
-            need.key("kms:EncryptionContextKeys", [name])
-                .key(&format!("kms:EncryptionContext:{name}"), [value])
+            need.key(keys::kms::EncryptionContextKeys, [name])
+                .tags(keys::kms::EncryptionContext, [(name, value)])
         },
     )
 }
@@ -72,20 +95,41 @@ impl Via<'_> {
         else {
             return Ok(Vec::new());
         };
-        let region = key.record.arn.split(':').nth(3).unwrap_or_default();
-        let need = |operation: &&str| {
-            Ok(
-                with_context(on_key(view, operation, &key)?, self.context.iter().copied())
-                    .key(
-                        "kms:ViaService",
-                        [format!("{}.{region}.amazonaws.com", self.service)],
-                    )
-                    .key(
-                        "kms:GrantIsForAWSResource",
-                        (*operation == "CreateGrant").then_some(true),
-                    ),
-            )
-        };
+        let need = |operation: &&str| Ok(self.describe(on_key(view, operation, &key)?));
         operations.iter().map(need).collect()
+    }
+
+    /// The needs on the key of data that is restored, copied or replicated.
+    ///
+    /// # Errors
+    /// When the catalog's records cannot be read.
+    pub fn source_needs(
+        &self,
+        view: &View,
+        key: Option<&str>,
+        operations: &[&str],
+    ) -> Result<Vec<Need>, CatalogError> {
+        let needs = self.needs(view, key, operations)?.into_iter();
+        Ok(needs
+            .map(|need| need.demanding(Demand::AllowIfStrict))
+            .collect())
+    }
+
+    /// As [`Via::source_needs`], for a key that another region may have.
+    #[must_use]
+    pub fn foreign_need(&self, key_arn: &str, operation: &str) -> Need {
+        let need = self.describe(Need::new(format!("kms:{operation}"), key_arn));
+        need.demanding(Demand::AllowIfStrict)
+            .looked_up(Lookup::Resource)
+    }
+
+    fn describe(&self, need: Need) -> Need {
+        let region = need.resource.split(':').nth(3).unwrap_or_default();
+        let endpoint = format!("{}.{region}.amazonaws.com", self.service);
+        let is_grant = need.action == "kms:CreateGrant";
+        with_context(need, self.context.iter().copied())
+            .via(self.service)
+            .key(keys::kms::ViaService, [endpoint])
+            .key(keys::kms::GrantIsForAWSResource, is_grant.then_some(true))
     }
 }

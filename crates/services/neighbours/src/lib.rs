@@ -4,8 +4,10 @@
 
 mod neighbour;
 mod objects;
+mod shares;
 mod tunnel;
 
 pub use neighbour::{Neighbour, NeighbourError, offer};
 pub use objects::offer_objects;
+pub use shares::Shares;
 pub use tunnel::offer_tunnels;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use quorate_control::Catalog;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -14,6 +15,7 @@ use quorate_control::Links;
 use quorate_region::transport::Router;
 use quorate_seal::ScratchFile;
 
+use crate::Shares;
 use crate::neighbour::{Neighbour, NeighbourError};
 
 const PART: &str = "archive.part";
@@ -28,20 +30,23 @@ enum Part {
     Failed(String),
 }
 
-/// Lets other regions read the objects of this node's archive whose names begin with one of `folders`.
+/// Lets other regions read the objects of this node's archive that their [`Shares`] cover.
 pub fn offer_objects(
     links: &Arc<Links>,
     router: &mut Router,
     archive: Option<Archive>,
-    folders: &'static [&'static str],
+    catalog: Catalog,
 ) {
-    links.offer(router, PART, move |_, (name, at): (ObjectName, u64)| {
-        let archive = archive.clone().filter(|_| {
-            folders
-                .iter()
-                .any(|folder| name.as_str().starts_with(folder))
-        });
+    links.offer(router, PART, move |from, (name, at): (ObjectName, u64)| {
+        let (archive, catalog) = (archive.clone(), catalog.clone());
         async move {
+            match Shares::of(&catalog, &from).admit(name.as_str()).await {
+                Ok(true) => {}
+                Ok(false) => {
+                    return Part::Failed(format!("`{name}` is not being copied to {from}"));
+                }
+                Err(error) => return Part::Failed(error.to_string()),
+            }
             let Some(archive) = archive else {
                 return Part::Failed(format!("it has no archive that offers `{name}`"));
             };

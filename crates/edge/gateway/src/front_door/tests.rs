@@ -40,6 +40,7 @@ async fn gate() -> Arc<Gate> {
         vec![("us-east-1".parse().unwrap(), catalog)],
         Enforcement::Enforce,
         false,
+        None,
     )
 }
 

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use quorate_wire::frame::{Member, Refusal, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
+use super::request::NO_OBJECT;
 use crate::api::request::Request;
 use crate::dimension::Kind;
 use crate::model::{Bounds, Policy, Rule, Schedule, Step, Steps, Suspension, Target, Tracking};
-use crate::refusal::{Refusal, require};
 use crate::resources::describe;
 use crate::signals::minutes;
 
@@ -21,36 +22,38 @@ const STEPS_MAX: usize = 20;
 
 fn check_bounds(kind: Kind, min: Option<u32>, max: Option<u32>) -> Result<(), Refusal> {
     let allowed = kind.bounds();
-    require(
-        min.zip(max).is_none_or(|(min, max)| min <= max),
-        "Maximum capacity cannot be less than minimum capacity",
-    )?;
+    require(min.zip(max).is_none_or(|(min, max)| min <= max), || {
+        "Maximum capacity cannot be less than minimum capacity".into()
+    })?;
     require(
         min.iter().chain(&max).all(|bound| allowed.contains(bound)),
-        &format!(
-            "Capacity must be from {} to {}.",
-            allowed.start(),
-            allowed.end()
-        ),
+        || {
+            format!(
+                "Capacity must be from {} to {}.",
+                allowed.start(),
+                allowed.end()
+            )
+        },
     )
 }
 
 fn check_steps(policy: &Steps) -> Result<(), Refusal> {
     let mut intervals = Vec::from_iter(policy.step_adjustments.iter().map(Step::interval));
     intervals.sort_by(|a, b| a.0.total_cmp(&b.0));
-    require(
-        (1..=STEPS_MAX).contains(&intervals.len()),
-        "A policy has 1 to 20 step adjustments.",
-    )?;
+    require((1..=STEPS_MAX).contains(&intervals.len()), || {
+        "A policy has 1 to 20 step adjustments.".into()
+    })?;
     require(
         intervals
             .iter()
             .all(|(lower, upper)| lower < upper && (lower.is_finite() || upper.is_finite())),
-        "A step adjustment needs a bound, and its lower bound must be less than its upper bound.",
+        || {
+            "A step adjustment needs a bound, and its lower bound must be less than its upper bound.".into()
+        },
     )?;
     require(
         intervals.windows(2).all(|pair| pair[0].1 == pair[1].0),
-        "Step adjustment intervals cannot overlap or have a gap.",
+        || "Step adjustment intervals cannot overlap or have a gap.".into(),
     )
 }
 
@@ -58,8 +61,8 @@ impl Request<'_> {
     pub(super) async fn register(&self) -> Result<Value, Refusal> {
         let (of, min, max) = (
             self.scalable()?,
-            self.optional("MinCapacity")?,
-            self.optional("MaxCapacity")?,
+            self.input.min_capacity.parse()?,
+            self.input.max_capacity.parse()?,
         );
         let all = self.region.catalog.list::<Target>().await?;
         let stored = all.iter().find(|stored| stored.id == of.id());
@@ -83,15 +86,15 @@ impl Request<'_> {
         check_bounds(target.of.kind, Some(target.min), Some(target.max))?;
         describe(&self.region.client(), &target.of).await?;
         for (what, is_suspended) in self
-            .optional::<BTreeMap<Suspension, bool>>("SuspendedState")?
+            .input
+            .suspended_state
+            .parse::<BTreeMap<Suspension, bool>>()?
             .unwrap_or_default()
         {
             target.suspended.remove(&what);
             target.suspended.extend(is_suspended.then_some(what));
         }
-        target
-            .tags
-            .append(&mut self.optional("Tags")?.unwrap_or_default());
+        target.tags = self.tag_change()?.apply(&target.tags)?;
         self.write(stored, &target).await?;
         Ok(json!({ "ScalableTargetARN": self.region.target_arn(&target) }))
     }
@@ -105,7 +108,7 @@ impl Request<'_> {
     }
 
     pub(super) async fn put_policy(&self) -> Result<Value, Refusal> {
-        let (name, stored) = (self.name("PolicyName")?, self.target().await?);
+        let (name, stored) = (self.name(&self.input.policy_name)?, self.target().await?);
         let (mut target, rule) = (stored.record.clone(), self.rule(&stored.record).await?);
         let created_at = target
             .policies
@@ -130,26 +133,31 @@ impl Request<'_> {
     }
 
     async fn rule(&self, target: &Target) -> Result<Rule, Refusal> {
-        const TRACKING: &str = "TargetTrackingScalingPolicyConfiguration";
-        let implied = if self.body[TRACKING].is_null() {
+        let tracking = &self.input.target_tracking_scaling_policy_configuration;
+        let implied = if tracking.get().is_none() {
             "StepScaling"
         } else {
             "TargetTrackingScaling"
         };
-        match self.body["PolicyType"].as_str().unwrap_or(implied) {
+        match self.input.policy_type.text().unwrap_or(implied) {
             "StepScaling" => {
-                let policy = self.required("StepScalingPolicyConfiguration")?;
+                let policy = self
+                    .input
+                    .step_scaling_policy_configuration
+                    .parse_required()?;
                 check_steps(&policy).map(|()| Rule::Steps(policy))
             }
             "TargetTrackingScaling" => {
-                let policy: Tracking = self.required(TRACKING)?;
+                let policy: Tracking = tracking.parse_required()?;
                 let value = policy.target_value;
-                require(value > 0.0, "TargetValue must be greater than 0.")?;
+                require(value > 0.0, || "TargetValue must be greater than 0.".into())?;
                 require(
                     !target.of.kind.is_throughput() || (10.0..=90.0).contains(&value),
-                    &format!(
-                        "For target tracking scaling, target value must be between '10.0' and '90.0' for DynamoDB, but was '{value:?}'."
-                    ),
+                    || {
+                        format!(
+                            "For target tracking scaling, target value must be between '10.0' and '90.0' for DynamoDB, but was '{value:?}'."
+                        )
+                    },
                 )?;
                 // CloudWatch says now, and not in a log later, if it cannot read the metric.
                 minutes(self.region, target, &policy, 1).await?;
@@ -162,10 +170,13 @@ impl Request<'_> {
     }
 
     pub(super) async fn delete_policy(&self) -> Result<Value, Refusal> {
-        let (name, stored) = (self.name("PolicyName")?, self.target().await?);
+        let (name, stored) = (self.name(&self.input.policy_name)?, self.target().await?);
         let mut target = stored.record.clone();
         target.policies.remove(&name).ok_or_else(|| {
-            Refusal::NoObject(format!("No scaling policy found with the name {name}"))
+            Refusal::coded(
+                NO_OBJECT,
+                format!("No scaling policy found with the name {name}"),
+            )
         })?;
         self.write(Some(&stored), &target).await
     }
@@ -173,7 +184,7 @@ impl Request<'_> {
     /// As at AWS, an update keeps what it does not name, but for the start and the end.
     pub(super) async fn put_schedule(&self) -> Result<Value, Refusal> {
         let (name, stored, now) = (
-            self.name("ScheduledActionName")?,
+            self.name(&self.input.scheduled_action_name)?,
             self.target().await?,
             UnixMillis::now(),
         );
@@ -182,27 +193,25 @@ impl Request<'_> {
             created_at: now,
             ..Schedule::default()
         });
-        let time = |name| {
-            Ok::<_, Refusal>(
-                self.optional::<f64>(name)?
-                    .map(|seconds| u64::from(seconds as u32)),
-            )
-        };
+        let time = |member: &Member<f64>| member.get().map(|seconds| u64::from(*seconds as u32));
         let mut schedule = Schedule {
-            expression: self.optional("Schedule")?.unwrap_or(old.expression),
-            zone: self.optional("Timezone")?.or(old.zone),
-            bounds: self.optional("ScalableTargetAction")?.unwrap_or(old.bounds),
-            start_s: time("StartTime")?,
-            end_s: time("EndTime")?,
+            expression: self.input.schedule.cloned().unwrap_or(old.expression),
+            zone: self.input.timezone.cloned().or(old.zone),
+            bounds: self
+                .input
+                .scalable_target_action
+                .parse()?
+                .unwrap_or(old.bounds),
+            start_s: time(&self.input.start_time),
+            end_s: time(&self.input.end_time),
             ..old
         };
-        require(
-            schedule.bounds != Bounds::default(),
-            "At least one of minimum capacity and maximum capacity should be provided.",
-        )?;
+        require(schedule.bounds != Bounds::default(), || {
+            "At least one of minimum capacity and maximum capacity should be provided.".into()
+        })?;
         require(
             schedule.end_s.is_none() || schedule.start_s < schedule.end_s,
-            "The start time must be before the end time.",
+            || "The start time must be before the end time.".into(),
         )?;
         check_bounds(
             target.of.kind,
@@ -215,25 +224,26 @@ impl Request<'_> {
     }
 
     pub(super) async fn delete_schedule(&self) -> Result<Value, Refusal> {
-        let (name, stored) = (self.name("ScheduledActionName")?, self.target().await?);
+        let (name, stored) = (
+            self.name(&self.input.scheduled_action_name)?,
+            self.target().await?,
+        );
         let mut target = stored.record.clone();
         target.schedules.remove(&name).ok_or_else(|| {
-            Refusal::NoObject(format!("No scheduled action found with the name {name}"))
+            Refusal::coded(
+                NO_OBJECT,
+                format!("No scheduled action found with the name {name}"),
+            )
         })?;
         self.write(Some(&stored), &target).await
     }
 
     /// Adds `Tags` and removes `TagKeys`.
     pub(super) async fn change_tags(&self) -> Result<Value, Refusal> {
-        let (stored, keys): (_, Vec<String>) = (
-            self.tagged().await?,
-            self.optional("TagKeys")?.unwrap_or_default(),
-        );
+        let stored = self.tagged().await?;
         let mut target = stored.record.clone();
-        target
-            .tags
-            .append(&mut self.optional("Tags")?.unwrap_or_default());
-        target.tags.retain(|key, _| !keys.contains(key));
+        target.tags = self.tag_change()?.apply(&target.tags)?;
+
         self.write(Some(&stored), &target).await
     }
 }

@@ -2,19 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_wire::frame::{Pager, Refusal, by_position, date};
 use serde_json::{Value, json};
-
-use quorate_base::UnixMillis;
 
 use crate::api::request::Request;
 use crate::model::{Activity, Policy, Rule, Schedule, Suspension, Target};
-use crate::refusal::Refusal;
 
-const PAGE_ITEMS_MAX: usize = 50;
-
-fn date(at: UnixMillis) -> f64 {
-    at.0 as f64 / 1_000.0
-}
+const PAGE_ITEMS_MAX: i64 = 50;
 
 impl Request<'_> {
     pub(super) async fn describe_targets(&self) -> Result<Value, Refusal> {
@@ -30,7 +24,8 @@ impl Request<'_> {
         };
         self.page(
             "ScalableTargets",
-            self.items(("ResourceIds", "ResourceId"), shape).await?,
+            self.items((self.input.resource_ids.items(), "ResourceId"), shape)
+                .await?,
         )
     }
 
@@ -54,7 +49,8 @@ impl Request<'_> {
         };
         self.page(
             "ScalingPolicies",
-            self.items(("PolicyNames", "PolicyName"), shapes).await?,
+            self.items((self.input.policy_names.items(), "PolicyName"), shapes)
+                .await?,
         )
     }
 
@@ -75,8 +71,14 @@ impl Request<'_> {
         };
         self.page(
             "ScheduledActions",
-            self.items(("ScheduledActionNames", "ScheduledActionName"), shapes)
-                .await?,
+            self.items(
+                (
+                    self.input.scheduled_action_names.items(),
+                    "ScheduledActionName",
+                ),
+                shapes,
+            )
+            .await?,
         )
     }
 
@@ -95,54 +97,50 @@ impl Request<'_> {
                 .map(|activity| shape(target, activity))
                 .collect()
         };
-        let mut items = self.items(("ResourceIds", "ResourceId"), shapes).await?;
+        let mut items = self
+            .items((self.input.resource_ids.items(), "ResourceId"), shapes)
+            .await?;
         items.sort_by_key(|item| std::cmp::Reverse(item["StartTime"].as_f64().map(f64::to_bits)));
         self.page("ScalingActivities", items)
     }
 
-    /// The items of the targets that the request means. Its list `filter` chooses among them by their `field`.
+    /// The items of the targets that the request means. Unless `chosen` is empty, it must have their `field`.
     async fn items(
         &self,
-        (filter, field): (&str, &str),
+        (chosen, field): (&[String], &str),
         shapes: impl Fn(&Target) -> Vec<Value>,
     ) -> Result<Vec<Value>, Refusal> {
-        self.required::<String>("ServiceNamespace")?;
-        let (chosen, mut items): (Vec<Value>, _) =
-            (self.optional(filter)?.unwrap_or_default(), Vec::new());
+        self.input.service_namespace.required()?;
+        let mut items = Vec::new();
         for stored in self.region.catalog.list::<Target>().await? {
             let of = &stored.record.of;
             let names = [
-                ("ServiceNamespace", of.namespace()),
-                ("ResourceId", &of.resource),
-                ("ScalableDimension", &of.dimension),
+                (&self.input.service_namespace, of.namespace()),
+                (&self.input.resource_id, &of.resource),
+                (&self.input.scalable_dimension, &of.dimension),
             ];
-            if names
-                .iter()
-                .all(|(name, own)| self.body[name].is_null() || self.body[name] == *own)
-            {
+            if names.iter().all(|(member, own)| member.admits(own)) {
                 for mut item in shapes(&stored.record) {
-                    names.iter().for_each(|(name, own)| item[name] = json!(own));
+                    names
+                        .iter()
+                        .for_each(|(member, own)| item[member.name] = json!(own));
                     items.push(item);
                 }
             }
         }
-        items.retain(|item| chosen.is_empty() || chosen.contains(&item[field]));
+        items.retain(|item| chosen.is_empty() || chosen.iter().any(|name| item[field] == *name));
         Ok(items)
     }
 
     fn page(&self, list: &str, items: Vec<Value>) -> Result<Value, Refusal> {
         let size = self
-            .optional("MaxResults")?
+            .input
+            .max_results
+            .cloned()
             .unwrap_or(PAGE_ITEMS_MAX)
             .clamp(1, PAGE_ITEMS_MAX);
-        let offset = self
-            .optional::<String>("NextToken")?
-            .map_or(Ok(0), |token| token.parse::<u32>());
-        let offset =
-            offset.map_err(|_| Refusal::Invalid("The NextToken is not valid.".into()))? as usize;
-        let next = (items.len() > offset + size).then(|| (offset + size).to_string());
-        Ok(
-            json!({ list: Vec::from_iter(items.into_iter().skip(offset).take(size)), "NextToken": next }),
-        )
+        let (page, next) =
+            Pager::new(size.unsigned_abs(), &self.input.next_token)?.cut(by_position(items));
+        Ok(json!({ list: page, "NextToken": next }))
     }
 }

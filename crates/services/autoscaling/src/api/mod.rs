@@ -2,6 +2,7 @@
 
 mod changes;
 mod describe;
+mod model;
 mod replicas;
 mod request;
 mod rights;

@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{HeaderMap, Response};
+use quorate_wire::access::{Scope, target_operation};
+use quorate_wire::frame::Api;
+use quorate_wire::frame::{Format, Output, Parsed, Refusal, require};
 use serde_json::{Value, json};
 
 use quorate_control::{Txn, retry};
@@ -12,11 +15,11 @@ use quorate_wire::client::{at, text, texts};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Answer, Call, Service};
 
+use crate::api::model::Op;
 use crate::api::request::Request;
-use crate::api::service::{AutoScalingService, operation, read, respond};
+use crate::api::service::AutoScalingService;
 use crate::dimension::Scalable;
 use crate::model::{Rule, Target};
-use crate::refusal::{Refusal, require};
 use crate::region::ScalingRegion;
 
 const TRACKING: &str = "TargetTrackingScalingPolicyConfiguration";
@@ -38,18 +41,15 @@ impl WithReplicaScaling {
     }
 
     async fn answer(&self, call: &Call, updates: bool) -> Result<Value, Refusal> {
-        let request = read(&self.regions, call)?;
-        let table = request
-            .region
+        let own = ScalingRegion::among(&self.regions, call.region.as_str())?;
+        let body = Value::from(Format::Json.decode(call)?.1);
+        let table = own
             .client()
-            .dynamodb(
-                "DescribeTable",
-                json!({ "TableName": request.body["TableName"] }),
-            )
+            .dynamodb("DescribeTable", json!({ "TableName": body["TableName"] }))
             .await?["Table"]
             .take();
         let name = text(&table, "TableName");
-        let mut replicas = vec![(request.region, &table["TableStatus"])];
+        let mut replicas = vec![(own, &table["TableStatus"])];
         for replica in at(&table, "Replicas") {
             replicas.push((
                 ScalingRegion::among(&self.regions, &text(replica, "RegionName"))?,
@@ -57,7 +57,7 @@ impl WithReplicaScaling {
             ));
         }
         if replicas.len() == 1 {
-            return Err(Refusal::NoResource(format!(
+            return Err(Refusal::NotFound(format!(
                 "Global table with name: '{name}' does not exist."
             )));
         }
@@ -67,15 +67,15 @@ impl WithReplicaScaling {
                 .any(|(region, _)| region.name.as_str() == asked)
         };
         require(
-            texts(&request.body, "ReplicaUpdates.RegionName")
+            texts(&body, "ReplicaUpdates.RegionName")
                 .iter()
                 .all(is_replica),
-            "ReplicaUpdates names a region without a replica.",
+            || "ReplicaUpdates names a region without a replica.".into(),
         )?;
         let mut described = Vec::new();
         for (region, status) in replicas {
             if updates {
-                update_replica(region, &name, &request.body).await?;
+                update_replica(call, region, &name, &body).await?;
             }
             let mut indexes = Vec::new();
             for index in at(&table, "GlobalSecondaryIndexes") {
@@ -126,7 +126,12 @@ async fn settings(
 }
 
 /// Settings for writes go to every replica, and those for reads to the one that they name.
-async fn update_replica(region: &ScalingRegion, table: &str, body: &Value) -> Result<(), Refusal> {
+async fn update_replica(
+    call: &Call,
+    region: &ScalingRegion,
+    table: &str,
+    body: &Value,
+) -> Result<(), Refusal> {
     let mut asked = vec![(
         None,
         "Write",
@@ -159,6 +164,7 @@ async fn update_replica(region: &ScalingRegion, table: &str, body: &Value) -> Re
     asked.retain(|(.., wanted)| !wanted.is_null());
     for (index, side, wanted) in asked {
         update(
+            call,
             region,
             &Scalable::of_table(table, index.as_deref(), side)?,
             wanted,
@@ -168,7 +174,12 @@ async fn update_replica(region: &ScalingRegion, table: &str, body: &Value) -> Re
     Ok(())
 }
 
-async fn update(region: &ScalingRegion, of: &Scalable, wanted: &Value) -> Result<(), Refusal> {
+async fn update(
+    call: &Call,
+    region: &ScalingRegion,
+    of: &Scalable,
+    wanted: &Value,
+) -> Result<(), Refusal> {
     if wanted["AutoScalingDisabled"] == true {
         region
             .catalog
@@ -189,10 +200,18 @@ async fn update(region: &ScalingRegion, of: &Scalable, wanted: &Value) -> Result
         "ServiceNamespace": of.namespace(), "ResourceId": of.resource, "ScalableDimension": of.dimension,
         "MinCapacity": wanted["MinimumUnits"], "MaxCapacity": wanted["MaximumUnits"], "PolicyName": name, TRACKING: tracking,
     });
-    let request = Request { region, body };
-    retry(|| request.register()).await?;
+    let parse = |operation| {
+        Parsed::<AutoScalingService>::new(
+            call,
+            operation,
+            body.as_object().cloned().unwrap_or_default(),
+        )
+    };
+    let input = &parse(Op::RegisterScalableTarget)?.input;
+    retry(|| async { Request { region, input }.register().await }).await?;
     if !policy.is_null() {
-        retry(|| request.put_policy()).await?;
+        let input = &parse(Op::PutScalingPolicy)?.input;
+        retry(|| async { Request { region, input }.put_policy().await }).await?;
     }
     Ok(())
 }
@@ -215,12 +234,23 @@ impl Service for WithReplicaScaling {
     }
 
     fn call(&self, call: Call) -> Answer<'_> {
-        let updates = match operation(&call) {
+        let updates = match target_operation(&call).unwrap_or_default() {
             "DescribeTableReplicaAutoScaling" => false,
             "UpdateTableReplicaAutoScaling" => true,
             _ => return self.dynamodb.call(call),
         };
-        Box::pin(async move { respond(&call, self.answer(&call, updates).await) })
+        Box::pin(async move {
+            match self.answer(&call, updates).await {
+                Ok(result) => Format::Json.success(&call, "", Output::Json(result)),
+                Err(refusal) => {
+                    self.refuse(&call.request_id, &AutoScalingService::CODES.error(&refusal))
+                }
+            }
+        })
+    }
+
+    fn call_within(&self, call: Call, scope: Scope) -> Answer<'_> {
+        self.dynamodb.call_within(call, scope)
     }
 
     fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {

@@ -1,57 +1,50 @@
 //! One call, its members, and the target that it names.
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use quorate_wire::frame::{Member, Refusal, TagChange, require};
 use serde_json::{Value, json};
 
 use quorate_control::{Stored, Txn};
 
+use crate::api::model::Input;
 use crate::dimension::Scalable;
 use crate::model::Target;
-use crate::refusal::{Refusal, require};
 use crate::region::ScalingRegion;
 
 /// Every process of a region holds a copy of the catalog.
 const TARGET_BYTES_MAX: usize = 64 << 10;
+pub(super) const NO_OBJECT: &str = "ObjectNotFoundException";
 
 pub(super) struct Request<'a> {
     pub(super) region: &'a ScalingRegion,
-    pub(super) body: Value,
+    pub(super) input: &'a Input,
 }
 
 impl Request<'_> {
-    pub(super) fn optional<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Refusal> {
-        Option::deserialize(&self.body[name])
-            .map_err(|error| Refusal::Invalid(format!("{name} cannot be read: {error}.")))
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+        TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    pub(super) fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, Refusal> {
-        self.optional(name)?
-            .ok_or_else(|| Refusal::Invalid(format!("The request needs {name}.")))
-    }
-
-    pub(super) fn name(&self, member: &str) -> Result<String, Refusal> {
-        let name: String = self.required(member)?;
+    pub(super) fn name(&self, member: &Member<String>) -> Result<String, Refusal> {
+        let name = member.required()?.clone();
         require(
             (1..=256).contains(&name.len()) && !name.contains(char::is_control),
-            "A name has 1 to 256 printable characters.",
+            || "A name has 1 to 256 printable characters.".into(),
         )?;
         Ok(name)
     }
 
     pub(super) fn scalable(&self) -> Result<Scalable, Refusal> {
-        let member = |name| self.required::<String>(name);
         Scalable::new(
-            &member("ServiceNamespace")?,
-            &member("ResourceId")?,
-            &member("ScalableDimension")?,
+            self.input.service_namespace.required()?,
+            self.input.resource_id.required()?,
+            self.input.scalable_dimension.required()?,
         )
     }
 
     pub(super) async fn target(&self) -> Result<Stored<Target>, Refusal> {
         let of = self.scalable()?;
         self.region.catalog.read(&of.id()).await?.ok_or_else(|| {
-            Refusal::NoObject(format!(
+            Refusal::coded(NO_OBJECT, format!(
                 "No scalable target registered for service namespace: {}, resource ID: {}, scalable dimension: {}",
                 of.namespace(), of.resource, of.dimension
             ))
@@ -59,15 +52,15 @@ impl Request<'_> {
     }
 
     pub(super) async fn tagged(&self) -> Result<Stored<Target>, Refusal> {
-        let (arn, all): (String, _) = (
-            self.required("ResourceARN")?,
+        let (arn, all) = (
+            self.input.resource_arn.required()?,
             self.region.catalog.list::<Target>().await?,
         );
         let found = all
             .into_iter()
-            .find(|stored| self.region.target_arn(&stored.record) == arn);
+            .find(|stored| self.region.target_arn(&stored.record) == *arn);
         found.ok_or_else(|| {
-            Refusal::NoResource(format!("No scalable target found with the ARN {arn}"))
+            Refusal::NotFound(format!("No scalable target found with the ARN {arn}"))
         })
     }
 
@@ -76,7 +69,6 @@ impl Request<'_> {
         read: Option<&Stored<Target>>,
         target: &Target,
     ) -> Result<Value, Refusal> {
-        quorate_wire::tags::check_tag_map(&target.tags).map_err(Refusal::Invalid)?;
         if json!([target.policies, target.schedules]).to_string().len() > TARGET_BYTES_MAX {
             return Err(Refusal::Quota(format!(
                 "The policies and schedules of a target have at most {TARGET_BYTES_MAX} bytes."

@@ -1,36 +1,43 @@
 //! The rights that each operation needs. The scaler acts as an administrator, so its user must hold the right to scale by hand.
 
-use quorate_wire::access::{Need, with_tagging};
+use quorate_wire::access::Need;
+use quorate_wire::access::{Lookup, keys};
+use quorate_wire::frame::Refusal;
+use quorate_wire::model::Operations;
 
+use crate::api::model::Op;
 use crate::api::request::Request;
 use crate::dimension::{Kind, Scalable};
 use crate::model::Target;
-use crate::refusal::Refusal;
 
 impl Request<'_> {
-    pub(super) fn needs(&self, operation: &str) -> Result<Vec<Need>, Refusal> {
-        let (region, action) = (self.region, format!("application-autoscaling:{operation}"));
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let (region, action) = (
+            self.region,
+            format!("application-autoscaling:{}", operation.name()),
+        );
         let view = region.catalog.view();
         let (of, target) = match operation {
-            "DescribeScalableTargets"
-            | "DescribeScalingPolicies"
-            | "DescribeScheduledActions"
-            | "DescribeScalingActivities" => return Ok(vec![Need::new(action, "*")]),
-            "ListTagsForResource" | "TagResource" | "UntagResource" => (
+            Op::DescribeScalableTargets
+            | Op::DescribeScalingPolicies
+            | Op::DescribeScheduledActions
+            | Op::DescribeScalingActivities => return Ok(vec![Need::new(action, "*")]),
+            Op::ListTagsForResource | Op::TagResource | Op::UntagResource => (
                 None,
-                view.find(|it: &Target| self.body["ResourceARN"] == region.target_arn(it))?,
+                view.find(|it: &Target| {
+                    self.input.resource_arn.get() == Some(&region.target_arn(it))
+                })?,
             ),
-            "RegisterScalableTarget"
-            | "DeregisterScalableTarget"
-            | "PutScalingPolicy"
-            | "DeleteScalingPolicy"
-            | "PutScheduledAction"
-            | "DeleteScheduledAction" => {
+            Op::RegisterScalableTarget
+            | Op::DeregisterScalableTarget
+            | Op::PutScalingPolicy
+            | Op::DeleteScalingPolicy
+            | Op::PutScheduledAction
+            | Op::DeleteScheduledAction => {
                 let of = self.scalable()?;
                 let target = view.read::<Target>(&of.id())?;
                 (Some(of), target)
             }
-            _ => return Ok(Vec::new()),
         };
         let need = match target {
             Some(it) => {
@@ -43,21 +50,18 @@ impl Request<'_> {
         };
         let need = need
             .key(
-                "application-autoscaling:service-namespace",
+                keys::autoscaling::ServiceNamespace,
                 of.as_ref().map(Scalable::namespace),
             )
             .key(
-                "application-autoscaling:scalable-dimension",
+                keys::autoscaling::ScalableDimension,
                 of.as_ref().map(|of| &of.dimension),
             );
-        let mut needs = match operation {
-            "RegisterScalableTarget" | "TagResource" | "UntagResource" => {
-                let removed: Vec<String> = self.optional("TagKeys")?.unwrap_or_default();
-                with_tagging(need, &self.optional("Tags")?.unwrap_or_default(), &removed)
-            }
-            _ => vec![need],
-        };
-        if operation.starts_with("Put") || operation.starts_with("Register") {
+        let mut needs = self.tag_change()?.needs(need);
+        if matches!(
+            operation,
+            Op::RegisterScalableTarget | Op::PutScalingPolicy | Op::PutScheduledAction
+        ) {
             needs.extend(of.map(|of| self.by_hand(&of)));
         }
         Ok(needs)
@@ -81,17 +85,27 @@ impl Request<'_> {
                 format!("replicationgroup:{small}"),
             ),
         };
-        Need::new(
+        let need = Need::new(
             format!("{}:{action}", of.namespace()),
             self.arn(of.namespace(), &resource),
         )
-        .with_unknown_keys()
+        .looked_up(Lookup::Resource);
+        // The scaler chooses classes and counts later.
+        if of.kind.is_throughput() {
+            need
+        } else {
+            need.with_unknown_service_keys()
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use quorate_wire::frame::Parsed;
+    use quorate_wire::service::Call;
+
     use super::*;
+    use crate::AutoScalingService;
 
     #[test]
     fn scaling_needs_the_permission_to_scale_by_hand() {
@@ -103,6 +117,16 @@ mod tests {
             minute_s: 60,
             metrics_delay_s: 0,
         };
+        let call = Call {
+            region: region.name.clone(),
+            account: region.account.clone(),
+            access_key: String::new(),
+            request_id: String::new(),
+            method: http::Method::POST,
+            target: "/".into(),
+            headers: Default::default(),
+            body: Default::default(),
+        };
         #[rustfmt::skip]
         let cases = [
             ("dynamodb", "index:ReadCapacityUnits", "table/A/index/b", "UpdateTable", "table/A"),
@@ -113,19 +137,25 @@ mod tests {
             let body = serde_json::json!({
                 "ServiceNamespace": service, "ResourceId": id, "ScalableDimension": format!("{service}:{dimension}"),
             });
-            let request = Request {
-                region: &region,
-                body,
-            };
+
             for operation in [
-                "RegisterScalableTarget",
-                "PutScalingPolicy",
-                "PutScheduledAction",
+                Op::RegisterScalableTarget,
+                Op::PutScalingPolicy,
+                Op::PutScheduledAction,
             ] {
-                let needs = request.needs(operation).unwrap();
+                let members = body.as_object().unwrap().clone();
+                let input = &Parsed::<AutoScalingService>::new(&call, operation, members)
+                    .unwrap()
+                    .input;
+                let needs = Request {
+                    region: &region,
+                    input,
+                }
+                .needs(operation)
+                .unwrap();
                 assert_eq!(
                     needs[0].action,
-                    format!("application-autoscaling:{operation}")
+                    format!("application-autoscaling:{operation:?}")
                 );
                 assert_eq!(needs[1].action, format!("{service}:{action}"));
                 assert_eq!(

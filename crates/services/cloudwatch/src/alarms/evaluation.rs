@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Contested, Stored};
+use quorate_wire::frame::Refusal;
 
+use super::timing;
 use crate::alarms::notices::change_state;
 use crate::alarms::record::{Alarm, AlarmState};
 use crate::alarms::rule::Rule;
-use crate::refusal::Refusal;
 use crate::region::WatchRegion;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -63,7 +64,9 @@ async fn evaluate_one(
         return Ok(u64::MAX);
     };
     let step_s = plan.period_s.min(region.history.recorder.minute_s());
-    let end_s = now_s - now_s % step_s;
+    let sliding_end_s = now_s - now_s % step_s;
+    let end_s =
+        timing::wall_clock_end_s(&alarm.settings, plan.period_s, now_s)?.unwrap_or(sliding_end_s);
     let lines = plan
         .run(
             &region.history,
@@ -79,10 +82,42 @@ async fn evaluate_one(
             .copied()
     };
     let periods: Vec<Option<f64>> = (1..=rule.periods()).map(point).collect();
-    if let Some((state, reason)) = decide_state(alarm, &rule, &periods, UnixMillis::now()) {
+    let age_minutes = UnixMillis::now().millis_since(alarm.configured_at)
+        / 1_000
+        / region.history.recorder.minute_s();
+    let waits = !alarm.is_measured && timing::is_warming_up(&alarm.settings, age_minutes, &periods);
+    if let Some((state, reason)) = decide_state(alarm, &rule, &periods, UnixMillis::now())
+        && !waits
+        && !has_too_few_samples(region, alarm, end_s).await?
+    {
         change_state(region, stored, state, &reason, true).await?;
     }
-    Ok(end_s + step_s)
+    Ok(sliding_end_s + step_s)
+}
+
+/// No samples at all are missing data, which has a setting of its own.
+async fn has_too_few_samples(
+    region: &WatchRegion,
+    alarm: &Alarm,
+    end_s: u64,
+) -> Result<bool, Refusal> {
+    let Some(min) = timing::samples_min(&alarm.settings) else {
+        return Ok(false);
+    };
+    let mut settings = alarm.settings.clone();
+    settings["Statistic"] = "SampleCount".into();
+    let (rule, plan) = Rule::of(&settings)?;
+    let lines = plan
+        .run(
+            &region.history,
+            end_s - rule.periods() * plan.period_s..end_s,
+        )
+        .await?;
+    let newest_first = lines
+        .iter()
+        .flat_map(|(_, line)| line.points.values().rev());
+    let count: f64 = newest_first.take(rule.evaluation_periods.into()).sum();
+    Ok(count > 0.0 && count < min)
 }
 
 /// The state to write, with its reason; none if the record stays. `periods` are newest first.

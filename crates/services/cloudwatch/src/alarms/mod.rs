@@ -4,9 +4,10 @@ mod evaluation;
 mod notices;
 mod record;
 mod rule;
+mod timing;
 
 pub(crate) use evaluation::evaluate;
 pub(crate) use notices::{change_state, deliver};
-pub(crate) use record::{Alarm, AlarmHistory, Tags};
+pub(crate) use record::{Alarm, AlarmHistory};
 pub use record::{AlarmState, alarm_name, alarm_state, has_fast_alarms};
 pub(crate) use rule::Rule;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_wire::frame::Refusal;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -14,7 +15,6 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Contested, Record, Stored, Txn, retry};
 
 use crate::alarms::record::{Alarm, AlarmHistory, AlarmState};
-use crate::refusal::Refusal;
 use crate::region::WatchRegion;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -112,7 +112,27 @@ fn actions(alarm: &Alarm) -> impl Iterator<Item = &str> {
 fn message(region: &WatchRegion, old: &Stored<Alarm>, new: &Alarm) -> Value {
     let mut trigger = new.settings.clone();
     if let Some(fields) = trigger.as_object_mut() {
-        fields.retain(|name, _| !name.starts_with("Alarm") && !name.contains("Actions"));
+        fields.retain(|name, _| !name.starts_with("Alarm") && !name.contains("Action"));
+    }
+    for (name, unset) in [
+        ("TreatMissingData", "missing"),
+        ("EvaluateLowSampleCountPercentile", ""),
+    ] {
+        if trigger[name].is_null() {
+            trigger[name] = json!(unset);
+        }
+    }
+    if trigger["MetricName"].is_string() {
+        trigger["Unit"] = new.settings["Unit"].clone();
+        trigger["StatisticType"] = json!("ExtendedStatistic");
+    }
+    if let Some(statistic) = new.settings["Statistic"].as_str() {
+        trigger["Statistic"] = json!(
+            statistic
+                .replace("SampleCount", "Sample_Count")
+                .to_uppercase()
+        );
+        trigger["StatisticType"] = json!("Statistic");
     }
     for dimension in trigger["Dimensions"].as_array_mut().into_iter().flatten() {
         *dimension = json!({"name": dimension["Name"], "value": dimension["Value"]});

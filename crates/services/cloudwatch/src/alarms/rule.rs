@@ -1,12 +1,12 @@
 //! The comparison that an alarm makes, and the state that follows from its datapoints. Pure.
 
+use quorate_wire::frame::{Refusal, require};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::alarms::record::AlarmState;
 use crate::query::{MetricStat, Plan, Query};
-use crate::refusal::{Refusal, require};
 
 /// AWS's bound.
 const LOOK_BACK_S_MAX: u64 = 7 * 86_400;
@@ -30,7 +30,7 @@ enum Comparison {
 pub(crate) struct Rule {
     comparison_operator: Comparison,
     threshold: f64,
-    evaluation_periods: u16,
+    pub(super) evaluation_periods: u16,
     datapoints_to_alarm: Option<u16>,
     treat_missing_data: Option<String>,
     namespace: Option<String>,
@@ -81,6 +81,7 @@ impl Rule {
             (1..=rule.evaluation_periods).contains(&rule.needed()),
             || "DatapointsToAlarm must be from 1 to EvaluationPeriods.".into(),
         )?;
+        super::timing::wall_clock_end_s(settings, plan.period_s, 0)?;
         Ok((rule, plan))
     }
 

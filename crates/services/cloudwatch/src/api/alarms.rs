@@ -1,15 +1,15 @@
 //! The operations on alarms.
 
+use quorate_wire::frame::{Pager, Refusal, by_position, require};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
 
-use crate::alarms::{Alarm, AlarmHistory, AlarmState, Rule, Tags, change_state};
+use crate::alarms::{Alarm, AlarmHistory, AlarmState, Rule, change_state};
 use crate::api::request::Request;
 use crate::query::MetricShape;
-use crate::refusal::{Refusal, require};
 
 /// Every process of a region holds a copy of the catalog.
 const ALARMS_MAX: usize = 500;
@@ -17,48 +17,15 @@ const SETTINGS_BYTES_MAX: usize = 8 << 10;
 /// AWS's bounds.
 const NAME_CHARS_MAX: usize = 255;
 const REASON_CHARS_MAX: usize = 1_023;
-const PAGE_ITEMS_MAX: usize = 100;
+const PAGE_ITEMS_MAX: u64 = 100;
 
 const UNCHECKED: &str = "Unchecked: Initial alarm creation";
 const ACTIONS: [&str; 3] = ["AlarmActions", "InsufficientDataActions", "OKActions"];
 
-/// The fields of `PutMetricAlarm` that are kept.
-const SETTINGS: [&str; 21] = [
-    "ActionsEnabled",
-    "AlarmActions",
-    "AlarmDescription",
-    "AlarmName",
-    "ComparisonOperator",
-    "DatapointsToAlarm",
-    "Dimensions",
-    "EvaluateLowSampleCountPercentile",
-    "EvaluationPeriods",
-    "ExtendedStatistic",
-    "InsufficientDataActions",
-    "MetricName",
-    "Metrics",
-    "Namespace",
-    "OKActions",
-    "Period",
-    "Statistic",
-    "Threshold",
-    "ThresholdMetricId",
-    "TreatMissingData",
-    "Unit",
-];
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Tag {
-    key: String,
-    #[serde(default)]
-    value: String,
-}
-
 impl Request<'_> {
     /// An alarm that exists keeps its state and its tags, as at AWS.
     pub(super) async fn put(&self) -> Result<Value, Refusal> {
-        let name: String = self.required("AlarmName")?;
+        let name = self.input.alarm_name.required()?.clone();
         require((1..=NAME_CHARS_MAX).contains(&name.chars().count()), || {
             format!("An AlarmName has 1 to {NAME_CHARS_MAX} characters.")
         })?;
@@ -90,7 +57,7 @@ impl Request<'_> {
         } else if all.len() < ALARMS_MAX {
             let alarm = Alarm {
                 settings,
-                tags: self.tags(Tags::new())?,
+                tags: self.tag_change()?.added,
                 configured_at: now,
                 state: AlarmState::InsufficientData,
                 reason,
@@ -106,14 +73,43 @@ impl Request<'_> {
     }
 
     fn settings(&self) -> Result<Value, Refusal> {
-        self.required::<String>("ComparisonOperator")?;
-        self.required::<std::num::NonZeroU32>("EvaluationPeriods")?;
+        self.input.comparison_operator.required()?;
+        self.input
+            .evaluation_periods
+            .parse_required::<std::num::NonZeroU32>()?;
         let mut settings = json!({
             "ActionsEnabled": true, "Dimensions": [],
             "AlarmActions": [], "InsufficientDataActions": [], "OKActions": [],
         });
-        for name in SETTINGS.into_iter().filter(|n| !self.body[*n].is_null()) {
-            settings[name] = self.body[name].clone();
+        let input = self.input;
+        let given = [
+            input.action_configuration.entry(),
+            input.actions_enabled.entry(),
+            input.alarm_actions.entry(),
+            input.alarm_description.entry(),
+            input.alarm_name.entry(),
+            input.comparison_operator.entry(),
+            input.datapoints_to_alarm.entry(),
+            input.dimensions.entry(),
+            input.evaluate_low_sample_count_percentile.entry(),
+            input.evaluation_periods.entry(),
+            input.evaluation_window.entry(),
+            input.extended_statistic.entry(),
+            input.insufficient_data_actions.entry(),
+            input.metric_name.entry(),
+            input.metrics.entry(),
+            input.namespace.entry(),
+            input.ok_actions.entry(),
+            input.period.entry(),
+            input.statistic.entry(),
+            input.threshold.entry(),
+            input.threshold_metric_id.entry(),
+            input.treat_missing_data.entry(),
+            input.unit.entry(),
+            input.warm_up_configuration.entry(),
+        ];
+        for (name, value) in given.into_iter().flatten() {
+            settings[name] = value;
         }
         require(
             settings["MetricName"].is_string() || settings["Metrics"].is_array(),
@@ -126,11 +122,11 @@ impl Request<'_> {
     }
 
     pub(super) async fn describe(&self) -> Result<Value, Refusal> {
-        let names: Vec<String> = self.optional("AlarmNames")?.unwrap_or_default();
-        let types: Vec<String> = self.optional("AlarmTypes")?.unwrap_or_default();
-        let prefix: String = self.optional("AlarmNamePrefix")?.unwrap_or_default();
-        let after: String = self.optional("NextToken")?.unwrap_or_default();
-        let action: Option<String> = self.optional("ActionPrefix")?;
+        let names: Vec<String> = self.input.alarm_names.cloned().unwrap_or_default();
+
+        let prefix: String = self.input.alarm_name_prefix.cloned().unwrap_or_default();
+
+        let action: Option<String> = self.input.action_prefix.cloned();
         let has_action = |alarm: &Alarm, prefix: &str| {
             let actions = ACTIONS
                 .iter()
@@ -140,79 +136,94 @@ impl Request<'_> {
                 .filter_map(Value::as_str)
                 .any(|action| action.starts_with(prefix))
         };
-        let state: Option<AlarmState> = self.optional("StateValue")?;
-        let size = self.page_size()?;
+        let state: Option<AlarmState> = self.input.state_value.parse()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;
         all.retain(|Stored { id, record, .. }| {
             (names.is_empty() || names.contains(id))
-                && (types.is_empty() || types.iter().any(|kind| kind == "MetricAlarm"))
+                && self.wants_metric_alarms()
                 && id.starts_with(&prefix)
-                && *id > after
                 && action
                     .as_ref()
                     .is_none_or(|prefix| has_action(record, prefix))
                 && state.is_none_or(|state| state == record.state)
         });
-        let page: Vec<Value> = all.iter().take(size).map(|a| self.shape(a)).collect();
-        let mut answer = json!({ "MetricAlarms": page, "CompositeAlarms": [] });
-        if all.len() > size {
-            answer["NextToken"] = json!(all[size - 1].id);
-        }
-        Ok(answer)
+        let (page, next) = self.pager()?.cut(
+            all.iter()
+                .map(|alarm| (alarm.id.clone(), self.shape(alarm))),
+        );
+        Ok(json!({ "MetricAlarms": page, "CompositeAlarms": [], "NextToken": next }))
     }
 
-    fn page_size(&self) -> Result<usize, Refusal> {
-        let size = self.optional("MaxRecords")?.unwrap_or(PAGE_ITEMS_MAX);
-        require((1..=PAGE_ITEMS_MAX).contains(&size), || {
-            format!("MaxRecords must be from 1 to {PAGE_ITEMS_MAX}.")
-        })?;
-        Ok(size)
+    /// No alarm here has a parent, a child or a contributor.
+    fn wants_metric_alarms(&self) -> bool {
+        let input = self.input;
+        let types = input.alarm_types.items();
+        let relatives = [
+            &input.children_of_alarm_name,
+            &input.parents_of_alarm_name,
+            &input.alarm_contributor_id,
+        ];
+        (types.is_empty() || types.iter().any(|kind| kind == "MetricAlarm"))
+            && relatives.iter().all(|name| name.non_empty().is_none())
+    }
+
+    fn pager(&self) -> Result<Pager, Refusal> {
+        Pager::new(
+            self.input
+                .max_records
+                .within(1..=PAGE_ITEMS_MAX)?
+                .unwrap_or(PAGE_ITEMS_MAX),
+            &self.input.next_token,
+        )
     }
 
     pub(super) async fn describe_for_metric(&self) -> Result<Value, Refusal> {
-        let metric = self.whole::<MetricShape>()?.metric();
+        let metric = self.metric()?.metric();
+        let input = self.input;
+        let filters = [
+            input.statistic.entry(),
+            input.extended_statistic.entry(),
+            input.period.entry(),
+            input.unit.entry(),
+        ];
         let mut all = self.region.catalog.list::<Alarm>().await?;
         all.retain(|Stored { record, .. }| {
-            let fits =
-                |name: &&str| self.body[name].is_null() || self.body[name] == record.settings[name];
             MetricShape::deserialize(&record.settings).is_ok_and(|own| own.metric() == metric)
-                && ["Statistic", "ExtendedStatistic", "Period", "Unit"]
+                && filters
                     .iter()
-                    .all(fits)
+                    .flatten()
+                    .all(|(name, value)| record.settings[name] == *value)
         });
         Ok(json!({ "MetricAlarms": Vec::from_iter(all.iter().map(|alarm| self.shape(alarm))) }))
     }
 
     pub(super) async fn describe_history(&self) -> Result<Value, Refusal> {
-        let (size, offset) = (self.page_size()?, self.offset()?);
-        let span = self.optional("StartDate")?.unwrap_or(0.0)
-            ..=self.optional("EndDate")?.unwrap_or(f64::MAX);
-        let fits = |name: &str, own: &str| self.body[name].is_null() || self.body[name] == own;
+        let span = self.input.start_date.cloned().unwrap_or(0.0)
+            ..=self.input.end_date.cloned().unwrap_or(f64::MAX);
+
         let all = self.region.catalog.list::<AlarmHistory>().await?;
         let mut items = Vec::from_iter(
             all.iter()
                 .flat_map(|stored| stored.record.0.iter().rev().map(|item| (&stored.id, item))),
         );
         items.retain(|(name, item)| {
-            fits("AlarmName", name)
-                && fits("HistoryItemType", &item.kind)
+            self.wants_metric_alarms()
+                && self.input.alarm_name.admits(name)
+                && self.input.history_item_type.admits(&item.kind)
                 && span.contains(&(item.at.0 as f64 / 1_000.0))
         });
         items.sort_by_key(|(_, item)| item.at);
-        if self.body["ScanBy"] != "TimestampAscending" {
+        if self.input.scan_by.text() != Some("TimestampAscending") {
             items.reverse();
         }
-        let page = items.iter().skip(offset).take(size).map(|(name, item)| {
+        let (page, next) = self.pager()?.cut(by_position(items));
+        let page = page.iter().map(|(name, item)| {
             json!({
                 "AlarmName": name, "AlarmType": "MetricAlarm", "Timestamp": item.at.0 as f64 / 1_000.0,
                 "HistoryItemType": item.kind, "HistorySummary": item.summary, "HistoryData": item.data,
             })
         });
-        let mut answer = json!({ "AlarmHistoryItems": Vec::from_iter(page) });
-        if items.len() > offset + size {
-            answer["NextToken"] = json!((offset + size).to_string());
-        }
-        Ok(answer)
+        Ok(json!({ "AlarmHistoryItems": Vec::from_iter(page), "NextToken": next }))
     }
 
     pub(super) async fn switch_actions(&self, are_enabled: bool) -> Result<Value, Refusal> {
@@ -237,19 +248,19 @@ impl Request<'_> {
     }
 
     pub(super) async fn set_state(&self) -> Result<Value, Refusal> {
-        let (state, reason): (_, String) =
-            (self.required("StateValue")?, self.required("StateReason")?);
+        let state = self.input.state_value.parse_required()?;
+        let reason = self.input.state_reason.required()?;
         require(reason.chars().count() <= REASON_CHARS_MAX, || {
             format!("A StateReason has at most {REASON_CHARS_MAX} characters.")
         })?;
-        let stored = self.find(&self.required::<String>("AlarmName")?).await?;
-        change_state(self.region, &stored, state, &reason, false).await?;
+        let stored = self.find(self.input.alarm_name.required()?).await?;
+        change_state(self.region, &stored, state, reason, false).await?;
         Ok(json!({}))
     }
 
     /// Names that do not exist are passed over, as at AWS.
     async fn named(&self) -> Result<Vec<Stored<Alarm>>, Refusal> {
-        let names: Vec<String> = self.required("AlarmNames")?;
+        let names = self.input.alarm_names.required()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;
         all.retain(|stored| names.contains(&stored.id));
         Ok(all)
@@ -272,24 +283,15 @@ impl Request<'_> {
     /// Adds `Tags` and removes `TagKeys`.
     pub(super) async fn change_tags(&self) -> Result<Value, Refusal> {
         let stored = self.tagged().await?;
-        let keys: Vec<String> = self.optional("TagKeys")?.unwrap_or_default();
+
         let mut alarm = stored.record.clone();
-        alarm.tags = self.tags(alarm.tags)?;
-        alarm.tags.retain(|key, _| !keys.contains(key));
+        alarm.tags = self.tag_change()?.apply(&alarm.tags)?;
         self.commit(Txn::new().replace(&stored, &alarm)).await
     }
 
-    /// These tags with those of the request.
-    pub(super) fn tags(&self, mut tags: Tags) -> Result<Tags, Refusal> {
-        let added: Vec<Tag> = self.optional("Tags")?.unwrap_or_default();
-        tags.extend(added.into_iter().map(|tag| (tag.key, tag.value)));
-        quorate_wire::tags::check_tag_map(&tags).map_err(Refusal::Invalid)?;
-        Ok(tags)
-    }
-
     async fn tagged(&self) -> Result<Stored<Alarm>, Refusal> {
-        let arn: String = self.required("ResourceARN")?;
-        let name = arn.strip_prefix(&self.region.alarm_arn("")).unwrap_or(&arn);
+        let arn = self.input.resource_arn.required()?;
+        let name = arn.strip_prefix(&self.region.alarm_arn("")).unwrap_or(arn);
         self.find(name).await
     }
 

@@ -1,6 +1,7 @@
 //! CloudWatch's operations, in its three protocols.
 
 mod alarms;
+mod model;
 mod protocol;
 mod put;
 mod reads;
@@ -9,4 +10,5 @@ mod rights;
 mod service;
 mod side;
 
+pub use rights::complete;
 pub use service::CloudWatchService;

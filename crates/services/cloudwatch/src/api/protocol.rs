@@ -1,40 +1,29 @@
 //! The Query protocol in terms of JSON. Pure. boto3 speaks JSON to CloudWatch, and Terraform's provider 5 speaks Query.
 
+use quorate_wire::frame::{Refusal, nest};
 use serde_json::{Map, Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_wire::xml::Element;
 
-use crate::refusal::{Refusal, require};
-
-/// The deepest field is `EntityMetricData.member.1.MetricData.member.1.Dimensions.member.1.Name`.
-const DEPTH_MAX: usize = 10;
 /// Fields that are numbers or booleans: a form has only texts.
 const SCALARS: &str = "ActionsEnabled Counts DatapointsToAlarm EvaluationInterval EvaluationPeriods MaxDatapoints MaxRecords \
-    Maximum Minimum Period ReturnData SampleCount StorageResolution Sum Threshold Values";
+    Maximum Minimum Period ReturnData SampleCount StorageResolution Sum Threshold Values \
+    Enabled OnlyStartEvaluatingAfterWarmUpPeriodEnds WarmUpPeriodDurationInMinutes";
 const TIMES: &str = "EndDate EndTime StartDate StartTime Timestamp";
 /// Fields that are lists: a form gives an empty one as an empty text.
 const LISTS: &str = "AlarmActions AlarmNames AlarmTypes Counts Dimensions EntityMetricData ExtendedStatistics \
     InsufficientDataActions MetricData MetricDataQueries Metrics OKActions Statistics TagKeys Tags Values";
 
 /// A form as the object that a client of the JSON protocol would have sent.
-pub(super) fn from_form(form: &[u8]) -> Result<Value, Refusal> {
-    let mut root = json!({});
+pub(super) fn from_form(form: &[u8]) -> Result<Map<String, Value>, Refusal> {
+    let mut parameters = Vec::new();
     for (name, text) in form_urlencoded::parse(form) {
-        require(name.split('.').count() <= DEPTH_MAX, || {
-            format!("The parameter {name} is not known.")
-        })?;
-        let mut place = &mut root;
-        for part in name.split('.') {
-            if !place.is_object() {
-                *place = json!({});
-            }
-            place = &mut place[part];
-        }
-        *place = typed(&name, &text)
+        let value = typed(&name, &text)
             .ok_or_else(|| Refusal::Invalid(format!("The value of {name} cannot be read.")))?;
+        parameters.push((name, value));
     }
-    Ok(with_lists(root))
+    nest(parameters)
 }
 
 fn typed(name: &str, text: &str) -> Option<Value> {
@@ -57,24 +46,11 @@ fn typed(name: &str, text: &str) -> Option<Value> {
     }
 }
 
-/// Turns each `member.N` into the item of an array.
-fn with_lists(value: Value) -> Value {
-    let Value::Object(mut fields) = value else {
-        return value;
-    };
-    if let Some(Value::Object(members)) = fields.remove("member") {
-        let mut members: Vec<(String, Value)> = members.into_iter().collect();
-        members.sort_by_key(|(number, _)| (number.len(), number.clone()));
-        return members.into_iter().map(|(_, m)| with_lists(m)).collect();
-    }
-    let fields = fields.into_iter().map(|(name, v)| (name, with_lists(v)));
-    Value::Object(fields.collect::<Map<_, _>>())
-}
-
 /// The fields of an answer as elements.
 pub(super) fn to_elements(answer: &Value) -> Vec<Element> {
     let fields = answer.as_object().into_iter().flatten();
     fields
+        .filter(|(_, value)| !value.is_null())
         .map(|(name, value)| element(name, name, value))
         .collect()
 }
@@ -115,10 +91,13 @@ mod tests {
             "AlarmName": "1", "Threshold": 0.5, "OKActions": [], "ActionsEnabled": true,
             "Dimensions": [{"Name": "a"}, {"Name": "b"}],
         });
-        assert_eq!(from_form(form).unwrap(), expected);
-        assert_eq!(from_form(b"A=1&A.B=2").unwrap(), json!({"A": {"B": "2"}}));
+        assert_eq!(json!(from_form(form).unwrap()), expected);
         assert_eq!(
-            from_form(b"EndTime=1970-01-01T00:00:01.5&").unwrap(),
+            json!(from_form(b"A=1&A.B=2").unwrap()),
+            json!({"A": {"B": "2"}})
+        );
+        assert_eq!(
+            json!(from_form(b"EndTime=1970-01-01T00:00:01.5&").unwrap()),
             json!({"EndTime": 1.5})
         );
         assert!(from_form(b"Period=soon").is_err());

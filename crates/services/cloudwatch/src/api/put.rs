@@ -1,5 +1,6 @@
 //! `PutMetricData`.
 
+use quorate_wire::frame::Refusal;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -8,7 +9,8 @@ use quorate_metrics::Summary;
 
 use crate::api::request::Request;
 use crate::query::MetricShape;
-use crate::refusal::Refusal;
+use crate::refusal::invalid_combination;
+use crate::refusal::invalid_value;
 
 /// AWS's bounds.
 const DATA_MAX: usize = 1_000;
@@ -57,7 +59,7 @@ struct OfEntity {
 fn check(holds: bool, why: &str) -> Result<(), Refusal> {
     holds
         .then_some(())
-        .ok_or_else(|| Refusal::InvalidValue(format!("The parameter {why}.")))
+        .ok_or_else(|| invalid_value(format!("The parameter {why}.")))
 }
 
 fn is_name(text: &str, bytes_max: usize) -> bool {
@@ -66,14 +68,16 @@ fn is_name(text: &str, bytes_max: usize) -> bool {
 
 impl Request<'_> {
     pub(super) async fn put_data(&self) -> Result<Value, Refusal> {
-        let namespace: String = self.required("Namespace")?;
+        let namespace = self.input.namespace.required()?;
         check(
-            is_name(&namespace, 255) && !namespace.starts_with("AWS/"),
+            is_name(namespace, 255) && !namespace.starts_with("AWS/"),
             "Namespace must have 1 to 255 characters, and not begin with AWS/",
         )?;
-        let mut data: Vec<Datum> = self.optional("MetricData")?.unwrap_or_default();
+        let mut data: Vec<Datum> = self.input.metric_data.parse()?.unwrap_or_default();
         data.extend(
-            self.optional::<Vec<OfEntity>>("EntityMetricData")?
+            self.input
+                .entity_metric_data
+                .parse::<Vec<OfEntity>>()?
                 .into_iter()
                 .flatten()
                 .flat_map(|entity| entity.metric_data),
@@ -84,13 +88,13 @@ impl Request<'_> {
         )?;
         let mut samples = Vec::new();
         for mut datum in data {
-            datum.metric.namespace.clone_from(&namespace);
+            datum.metric.namespace.clone_from(namespace);
             datum.check_names()?;
             let unit = UNITS
                 .split(' ')
                 .find(|unit| *unit == datum.unit.as_deref().unwrap_or("None"));
             let unit = unit.ok_or_else(|| {
-                Refusal::InvalidValue(format!("The parameter Unit must be one of: {UNITS}."))
+                invalid_value(format!("The parameter Unit must be one of: {UNITS}."))
             })?;
             let (at_s, summary) = (
                 datum.period(self.region.history.recorder.minute_s())?,
@@ -181,7 +185,7 @@ impl Datum {
                 );
             }
             _ => {
-                return Err(Refusal::InvalidCombination(
+                return Err(invalid_combination(
                     "A datum needs exactly one of Value, Values and StatisticValues.".into(),
                 ));
             }

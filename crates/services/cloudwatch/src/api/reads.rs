@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use quorate_wire::frame::{Pager, Refusal, by_position, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
@@ -9,18 +10,23 @@ use quorate_base::UnixMillis;
 use crate::api::request::Request;
 use crate::history::KEPT_S;
 use crate::query::{Line, MetricShape, Plan, Query, Statistic, by_period, check_period};
-use crate::refusal::{Refusal, require};
+use crate::refusal::invalid_combination;
+use crate::refusal::invalid_value;
 
 /// AWS's bounds.
-const LISTED_MAX: usize = 500;
+const LISTED_MAX: u64 = 500;
 const STATISTICS_MAX: u64 = 1_440;
 const DATAPOINTS_MAX: usize = 100_800;
 const RECENT_S: u64 = 3 * 3_600;
 
 impl Request<'_> {
     pub(super) async fn list_metrics(&self) -> Result<Value, Refusal> {
-        let (filter, offset): (MetricShape, _) = (self.whole()?, self.offset()?);
-        let age_s = if self.body["RecentlyActive"] == "PT3H" {
+        let filter = self.metric()?;
+        let is_of_account = self
+            .input
+            .owning_account
+            .admits(self.region.account.as_str());
+        let age_s = if self.input.recently_active.text() == Some("PT3H") {
             RECENT_S
         } else {
             KEPT_S
@@ -30,24 +36,23 @@ impl Request<'_> {
             .history
             .newest(&filter.namespace, UnixMillis::now().seconds() - age_s)
             .await?;
-        let mut found = all
+        let found = all
             .0
             .into_keys()
-            .filter(|metric| filter.admits(metric))
-            .skip(offset)
+            .filter(|metric| is_of_account && filter.admits(metric))
             .map(MetricShape::of);
-        let mut answer = json!({ "Metrics": Vec::from_iter(found.by_ref().take(LISTED_MAX)) });
-        if found.next().is_some() {
-            answer["NextToken"] = json!((offset + LISTED_MAX).to_string());
-        }
-        Ok(answer)
+        let (page, next) = Pager::new(LISTED_MAX, &self.input.next_token)?.cut(by_position(found));
+        Ok(json!({ "Metrics": page, "NextToken": next }))
     }
 
     /// As at AWS, the start is rounded down to a minute, or to a shorter period.
     fn span_s(&self, period_s: u64) -> Result<Range<u64>, Refusal> {
-        let (start, end): (f64, f64) = (self.required("StartTime")?, self.required("EndTime")?);
+        let (&start, &end) = (
+            self.input.start_time.required()?,
+            self.input.end_time.required()?,
+        );
         if start >= end {
-            return Err(Refusal::InvalidValue(
+            return Err(invalid_value(
                 "The parameter StartTime must be less than parameter EndTime.".into(),
             ));
         }
@@ -56,31 +61,28 @@ impl Request<'_> {
     }
 
     pub(super) async fn get_statistics(&self) -> Result<Value, Refusal> {
-        self.required::<String>("Namespace")?;
-        let (label, metric): (String, _) = (
-            self.required("MetricName")?,
-            self.whole::<MetricShape>()?.metric(),
-        );
+        self.input.namespace.required()?;
+        let (label, metric) = (self.input.metric_name.required()?, self.metric()?.metric());
         let (period_s, unit) = (
-            check_period(self.required("Period")?)?,
-            self.optional::<String>("Unit")?,
+            check_period(self.input.period.parse_required()?)?,
+            self.input.unit.cloned(),
         );
         let span_s = self.span_s(period_s)?;
-        let count = (span_s.end - self.required::<f64>("StartTime")? as u64) / period_s;
+        let count = (span_s.end - *self.input.start_time.required()? as u64) / period_s;
         if count > STATISTICS_MAX {
-            return Err(Refusal::InvalidCombination(format!(
+            return Err(invalid_combination(format!(
                 "You have requested up to {count} datapoints, which exceeds the limit of {STATISTICS_MAX}. \
                  You may reduce the datapoints requested by increasing Period, or decreasing the time range."
             )));
         }
         let mut statistics = Vec::new();
-        for list in ["Statistics", "ExtendedStatistics"] {
-            for name in self.optional::<Vec<String>>(list)?.unwrap_or_default() {
-                statistics.push((Statistic::parse(&name)?, name));
+        for list in [&self.input.statistics, &self.input.extended_statistics] {
+            for name in list.items() {
+                statistics.push((Statistic::parse(name)?, name));
             }
         }
         if !(1..=15).contains(&statistics.len()) {
-            return Err(Refusal::InvalidCombination(
+            return Err(invalid_combination(
                 "Specify up to 5 Statistics, or up to 10 ExtendedStatistics.".into(),
             ));
         }
@@ -113,13 +115,15 @@ impl Request<'_> {
     }
 
     pub(super) async fn get_data(&self) -> Result<Value, Refusal> {
-        let queries: Vec<Query> = self.required("MetricDataQueries")?;
+        let queries: Vec<Query> = self.input.metric_data_queries.parse_required()?;
         for stat in queries.iter().flat_map(|query| &query.metric_stat) {
             check_period(stat.period)?;
         }
         let (plan, offset) = (Plan::new(queries)?, self.offset()?);
         let size = self
-            .optional("MaxDatapoints")?
+            .input
+            .max_datapoints
+            .parse()?
             .unwrap_or(DATAPOINTS_MAX)
             .min(DATAPOINTS_MAX);
         require(size > 0, || {
@@ -131,7 +135,7 @@ impl Request<'_> {
         Ok(page(
             lines,
             offset..offset + size,
-            self.body["ScanBy"] == "TimestampAscending",
+            self.input.scan_by.text() == Some("TimestampAscending"),
         ))
     }
 }

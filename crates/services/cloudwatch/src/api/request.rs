@@ -1,41 +1,37 @@
 //! One call, and its members.
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use quorate_wire::frame::{Refusal, TagChange};
 
-use crate::refusal::Refusal;
+use crate::api::model::Input;
+use crate::query::MetricShape;
 use crate::region::WatchRegion;
 
 pub(super) struct Request<'a> {
     pub(super) region: &'a WatchRegion,
-    pub(super) body: Value,
+    pub(super) input: &'a Input,
 }
 
 impl Request<'_> {
-    pub(super) fn whole<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
-        T::deserialize(&self.body)
-            .map_err(|error| Refusal::Invalid(format!("The request cannot be read: {error}.")))
+    /// The metric that the request names, or its filter of metrics.
+    pub(super) fn metric(&self) -> Result<MetricShape, Refusal> {
+        Ok(MetricShape {
+            namespace: self.input.namespace.cloned().unwrap_or_default(),
+            metric_name: self.input.metric_name.cloned().unwrap_or_default(),
+            dimensions: self.input.dimensions.parse()?.unwrap_or_default(),
+        })
     }
 
-    pub(super) fn optional<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Refusal> {
-        Option::deserialize(&self.body[name])
-            .map_err(|error| Refusal::Invalid(format!("{name} cannot be read: {error}.")))
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+        TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    pub(super) fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, Refusal> {
-        self.optional(name)?
-            .ok_or_else(|| Refusal::Invalid(format!("The request needs {name}.")))
-    }
-
-    /// The number of items that earlier pages had.
+    /// The number of datapoints that earlier pages had.
     pub(super) fn offset(&self) -> Result<usize, Refusal> {
-        let token = self
-            .optional::<String>("NextToken")?
-            .filter(|token| !token.is_empty());
-        let offset = token.map_or(Ok(0), |token| token.parse::<u32>());
-        offset
+        let token = &self.input.next_token;
+        token
+            .non_empty()
+            .map_or(Ok(0), str::parse::<u32>)
             .map(|offset| offset as usize)
-            .map_err(|_| Refusal::InvalidValue("The NextToken is not valid.".into()))
+            .map_err(|_| Refusal::BadToken(token.name))
     }
 }

@@ -1,57 +1,62 @@
 //! The rights that each operation needs. Metrics have no ARNs.
 
-use quorate_wire::access::{Need, with_tagging};
+use quorate_control::{CatalogError, View};
+use quorate_wire::access::Need;
+use quorate_wire::access::keys;
+use quorate_wire::frame::{Member, Refusal, require};
+use quorate_wire::model::Operations;
 
-use crate::alarms::{Alarm, Tags};
+use crate::alarms::Alarm;
+use crate::alarms::alarm_name;
+use crate::api::model::Op;
 use crate::api::request::Request;
-use crate::refusal::{Refusal, require};
+
+/// Adds the tags of the need's alarm.
+///
+/// # Errors
+/// When its record cannot be read.
+pub fn complete(view: &View, need: Need) -> Result<Need, CatalogError> {
+    let alarm = view.read::<Alarm>(alarm_name(&need.resource).unwrap_or_default())?;
+    Ok(need.resource_tags(alarm.into_iter().flat_map(|alarm| alarm.record.tags)))
+}
 
 impl Request<'_> {
-    pub(super) fn needs(&self, operation: &str) -> Result<Vec<Need>, Refusal> {
-        let action = format!("cloudwatch:{operation}");
-        let on = |name: &str| -> Result<Need, Refusal> {
-            let tags = self
-                .region
-                .catalog
-                .view()
-                .read::<Alarm>(name)?
-                .map(|alarm| alarm.record.tags);
-            Ok(Need::new(&action, self.region.alarm_arn(name))
-                .resource_tags(tags.unwrap_or_default()))
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let (action, input) = (format!("cloudwatch:{}", operation.name()), self.input);
+        let on = |name: &str| {
+            complete(
+                self.region.catalog.view(),
+                Need::new(&action, self.region.alarm_arn(name)),
+            )
         };
-        let text = |member: &str| self.body[member].as_str().unwrap_or("*");
-        let list = |member| {
-            self.optional::<Vec<String>>(member)
-                .map(Option::unwrap_or_default)
-        };
-        let tagged = text("ResourceARN")
-            .strip_prefix(&self.region.alarm_arn(""))
-            .unwrap_or(text("ResourceARN"));
+        let name = input.alarm_name.non_empty().unwrap_or("*");
         Ok(match operation {
-            "ListMetrics" | "GetMetricStatistics" | "GetMetricData" | "DescribeAlarmsForMetric" => {
-                vec![Need::new(action, "*")]
-            }
-            "PutMetricData" => vec![
-                Need::new(action, "*").key("cloudwatch:namespace", self.body["Namespace"].as_str()),
+            Op::ListMetrics
+            | Op::GetMetricStatistics
+            | Op::GetMetricData
+            | Op::DescribeAlarmsForMetric => vec![Need::new(action, "*")],
+            Op::PutMetricData => vec![
+                Need::new(action, "*").key(keys::cloudwatch::Namespace, input.namespace.text()),
             ],
-            "PutMetricAlarm" => {
+            Op::PutMetricAlarm => {
                 let actions = [
-                    list("AlarmActions")?,
-                    list("OKActions")?,
-                    list("InsufficientDataActions")?,
+                    &input.alarm_actions,
+                    &input.ok_actions,
+                    &input.insufficient_data_actions,
                 ]
+                .map(Member::items)
                 .concat();
-                with_tagging(
-                    on(text("AlarmName"))?.key("cloudwatch:AlarmActions", actions),
-                    &self.tags(Tags::new())?,
-                    &[],
-                )
+                self.tag_change()?
+                    .needs(on(name)?.key(keys::cloudwatch::AlarmActions, actions))
             }
-            "SetAlarmState" | "DescribeAlarmHistory" => vec![on(text("AlarmName"))?],
-            "DescribeAlarms" | "DeleteAlarms" | "EnableAlarmActions" | "DisableAlarmActions" => {
-                let names = list("AlarmNames")?;
+            Op::SetAlarmState | Op::DescribeAlarmHistory => vec![on(name)?],
+            Op::DescribeAlarms
+            | Op::DeleteAlarms
+            | Op::EnableAlarmActions
+            | Op::DisableAlarmActions => {
+                let names = input.alarm_names.items();
                 require(names.len() <= 100, || {
-                    "A request names at most 100 alarms.".to_owned()
+                    "A request names at most 100 alarms.".into()
                 })?;
                 names
                     .iter()
@@ -60,11 +65,12 @@ impl Request<'_> {
                     .map(on)
                     .collect::<Result<_, _>>()?
             }
-            "ListTagsForResource" => vec![on(tagged)?],
-            "TagResource" | "UntagResource" => {
-                with_tagging(on(tagged)?, &self.tags(Tags::new())?, &list("TagKeys")?)
+            Op::ListTagsForResource | Op::TagResource | Op::UntagResource => {
+                let arn = input.resource_arn.text().unwrap_or("*");
+                self.tag_change()?.needs(on(arn
+                    .strip_prefix(&self.region.alarm_arn(""))
+                    .unwrap_or(arn))?)
             }
-            _ => Vec::new(),
         })
     }
 }

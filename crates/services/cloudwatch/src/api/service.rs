@@ -1,24 +1,26 @@
-//! The service: from a call in one of three protocols to its operation, and from a refusal to AWS's code.
+//! The service: from a call in one of three protocols to its operation.
 
 use std::io::Read;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::{Response, StatusCode};
+use http::StatusCode;
+use quorate_wire::access::Need;
+use quorate_wire::error::bad;
+use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use serde_json::Map;
 use serde_json::Value;
 
 use quorate_control::retry;
-use quorate_wire::access::{Depth, Effect, Needs, Operation};
-use quorate_wire::error::FrontDoorError;
+use quorate_wire::cbor;
 use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{Answer, Call, Service, Side};
-use quorate_wire::{cbor, query_response};
+use quorate_wire::service::{Call, Side};
 
 use crate::alarms::{deliver, evaluate};
+use crate::api::model::{Input, Op};
 use crate::api::protocol::{from_form, to_elements};
 use crate::api::request::Request;
 use crate::api::side::side_of;
-use crate::refusal::Refusal;
 use crate::region::WatchRegion;
 
 const NAMESPACE: &str = "http://monitoring.amazonaws.com/doc/2010-08-01/";
@@ -54,15 +56,11 @@ impl CloudWatchService {
         })
     }
 
-    /// The operation's name, and its result.
-    async fn answer(&self, call: &Call) -> Result<(String, Value), Refusal> {
-        let (operation, body) = read(call)?;
-        let request = Request {
-            region: self.region_of(call)?,
-            body,
-        };
-        let result = retry(|| dispatch(&operation, &request)).await?;
-        Ok((operation, result))
+    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
+        Ok(Request {
+            region: self.region_of(parsed.call)?,
+            input: &parsed.input,
+        })
     }
 }
 
@@ -91,153 +89,83 @@ fn unpacked(call: &Call) -> Result<Bytes, Refusal> {
     }
 }
 
-fn read(call: &Call) -> Result<(String, Value), Refusal> {
-    let bytes = unpacked(call)?;
-    if protocol_of(call) == Protocol::Cbor {
-        let body = cbor::decode(&bytes)
-            .map_err(|why| Refusal::Invalid(format!("The request cannot be read: {why}.")))?;
-        return Ok((
-            call.target
-                .rsplit('/')
-                .next()
-                .unwrap_or_default()
-                .to_owned(),
-            body.into(),
-        ));
-    }
-    let Some(target) = call.headers.get("x-amz-target") else {
-        let (_, query) = call.target.split_once('?').unwrap_or_default();
-        let body = from_form(&[query.as_bytes(), b"&", &bytes].concat())?;
-        let action = body["Action"].as_str().unwrap_or_default();
-        return Ok((action.to_owned(), body));
-    };
-    let target = String::from_utf8_lossy(target.as_bytes());
-    let body: serde_json::Map<String, Value> = serde_json::from_slice(&bytes)
-        .map_err(|error| Refusal::Invalid(format!("The request cannot be read: {error}.")))?;
-    let operation = target.rsplit('.').next().unwrap_or_default();
-    Ok((operation.to_owned(), body.into()))
-}
-
-async fn dispatch(operation: &str, request: &Request<'_>) -> Result<Value, Refusal> {
+async fn dispatch(operation: Op, request: &Request<'_>) -> Result<Value, Refusal> {
     match operation {
-        "PutMetricAlarm" => request.put().await,
-        "DescribeAlarms" => request.describe().await,
-        "DescribeAlarmsForMetric" => request.describe_for_metric().await,
-        "DescribeAlarmHistory" => request.describe_history().await,
-        "EnableAlarmActions" => request.switch_actions(true).await,
-        "DisableAlarmActions" => request.switch_actions(false).await,
-        "PutMetricData" => request.put_data().await,
-        "ListMetrics" => request.list_metrics().await,
-        "GetMetricStatistics" => request.get_statistics().await,
-        "GetMetricData" => request.get_data().await,
-        "SetAlarmState" => request.set_state().await,
-        "DeleteAlarms" => request.delete().await,
-        "ListTagsForResource" => request.list_tags().await,
-        "TagResource" | "UntagResource" => request.change_tags().await,
-        other => Err(Refusal::Unknown(format!(
-            "Quorate's CloudWatch has metrics and their alarms, and does not offer {other}. The setting `forward` names an endpoint for the rest."
-        ))),
+        Op::PutMetricAlarm => request.put().await,
+        Op::DescribeAlarms => request.describe().await,
+        Op::DescribeAlarmsForMetric => request.describe_for_metric().await,
+        Op::DescribeAlarmHistory => request.describe_history().await,
+        Op::EnableAlarmActions => request.switch_actions(true).await,
+        Op::DisableAlarmActions => request.switch_actions(false).await,
+        Op::PutMetricData => request.put_data().await,
+        Op::ListMetrics => request.list_metrics().await,
+        Op::GetMetricStatistics => request.get_statistics().await,
+        Op::GetMetricData => request.get_data().await,
+        Op::SetAlarmState => request.set_state().await,
+        Op::DeleteAlarms => request.delete().await,
+        Op::ListTagsForResource => request.list_tags().await,
+        Op::TagResource | Op::UntagResource => request.change_tags().await,
     }
 }
 
-impl Service for CloudWatchService {
-    fn signing_name(&self) -> &'static str {
-        "monitoring"
-    }
+impl Api for CloudWatchService {
+    const SIGNING_NAME: &'static str = "monitoring";
+    const FORMAT: Format = Format::Any(NAMESPACE);
+    const CODES: Codes = Codes {
+        bad_token: bad("InvalidParameterValue"),
+        not_found: (StatusCode::NOT_FOUND, "ResourceNotFound"),
+        quota: bad("LimitExceeded"),
+        not_offered: bad("InvalidAction"),
+        ..Codes::with_invalid("ValidationError")
+    };
+    type Op = Op;
+    type Input = Input;
 
-    fn has_several_protocols(&self) -> bool {
-        true
-    }
-
-    fn side(&self, call: &Call) -> Side {
-        match (self.region_of(call), read(call)) {
-            (Ok(region), Ok((operation, body))) => {
-                side_of(region.catalog.view(), &operation, &body)
-            }
-            _ => Side::There,
+    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+        let body = unpacked(call)?;
+        if protocol_of(call) == Protocol::Cbor {
+            let name = call.target.rsplit('/').next().unwrap_or_default();
+            return Ok((
+                name.to_owned(),
+                cbor::decode(&body).map_err(Refusal::Unreadable)?,
+            ));
         }
-    }
-
-    fn operation(&self, call: &Call) -> Option<Operation> {
-        let (name, _) = read(call).ok()?;
-        Some(if name == "PutMetricData" {
-            Operation::new(&name, Effect::DataChange)
-        } else {
-            Operation::named(&name)
-        })
-    }
-
-    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
-        let needs = read(call).and_then(|(operation, body)| {
-            Request {
-                region: self.region_of(call)?,
+        if call.headers.contains_key("x-amz-target") {
+            return Format::Json.decode(&Call {
                 body,
-            }
-            .needs(&operation)
-        });
-        Box::pin(std::future::ready(
-            needs.map_err(|refusal| error_of(&refusal)),
-        ))
+                ..call.clone()
+            });
+        }
+        let (_, query) = call.target.split_once('?').unwrap_or_default();
+        let members = from_form(&[query.as_bytes(), b"&", &body].concat())?;
+        let action = members
+            .get("Action")
+            .and_then(Value::as_str)
+            .unwrap_or_default();
+        Ok((action.to_owned(), members))
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
-        Box::pin(async move {
-            let (protocol, id) = (protocol_of(&call), &call.request_id);
-            match self.answer(&call).await {
-                Ok((action, result)) if protocol == Protocol::Query => {
-                    success(&action, &result, id)
-                }
-                Ok((_, result)) => protocol.structure(StatusCode::OK, &result),
-                Err(refusal) => {
-                    let error = error_of(&refusal);
-                    match protocol {
-                        Protocol::Query => self.refuse(id, &error),
-                        _ => protocol.error(id, &error),
-                    }
-                }
-            }
+    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+        self.region_of(parsed.call).map_or(Side::There, |region| {
+            side_of(region.catalog.view(), parsed.operation, &parsed.input)
         })
     }
 
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        query_response::failure(
-            error.status,
-            error.code,
-            &error.message,
-            NAMESPACE,
-            request_id,
-        )
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        self.read(parsed)?.needs(parsed.operation)
     }
-}
 
-fn success(action: &str, result: &Value, request_id: &str) -> Response<Bytes> {
-    let mut elements = to_elements(result);
-    // Clients look for the result of these two although it is empty, and an envelope without elements has none.
-    if matches!(action, "TagResource" | "UntagResource") {
-        elements.push(quorate_wire::xml::Element::new("Tagged"));
-    }
-    query_response::success(action, NAMESPACE, elements, request_id)
-}
-
-fn error_of(refusal: &Refusal) -> FrontDoorError {
-    let (status, code) = code_of(refusal);
-    FrontDoorError {
-        status,
-        code,
-        message: refusal.to_string(),
-    }
-}
-
-fn code_of(refusal: &Refusal) -> (StatusCode, &'static str) {
-    match refusal {
-        Refusal::InvalidValue(_) => (StatusCode::BAD_REQUEST, "InvalidParameterValue"),
-        Refusal::InvalidCombination(_) => (StatusCode::BAD_REQUEST, "InvalidParameterCombination"),
-        Refusal::Invalid(_) => (StatusCode::BAD_REQUEST, "ValidationError"),
-        Refusal::NotFound(_) => (StatusCode::NOT_FOUND, "ResourceNotFound"),
-        Refusal::Quota(_) => (StatusCode::BAD_REQUEST, "LimitExceeded"),
-        Refusal::Unknown(_) => (StatusCode::BAD_REQUEST, "InvalidAction"),
-        Refusal::Catalog(_) | Refusal::Unavailable(_) => {
-            (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable")
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        let request = self.read(parsed)?;
+        let result = retry(|| dispatch(parsed.operation, &request)).await?;
+        if protocol_of(parsed.call) != Protocol::Query {
+            return Ok(Output::Json(result));
         }
+        let mut elements = to_elements(&result);
+        // Clients look for the result of these two although it is empty, and an envelope without elements has none.
+        if matches!(parsed.operation, Op::TagResource | Op::UntagResource) {
+            elements.push(quorate_wire::xml::Element::new("Tagged"));
+        }
+        Ok(Output::Xml(elements))
     }
 }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_wire::frame::Refusal;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
@@ -16,7 +17,7 @@ use quorate_region::NodeInfo;
 use quorate_region::transport::Caller;
 
 use crate::history::keeper::{CALL_TIMEOUT, NEWEST, READ, WRITE};
-use crate::refusal::Refusal;
+use crate::refusal::invalid_combination;
 
 /// The history of one region.
 pub struct History {
@@ -102,7 +103,7 @@ impl History {
             .await?
         {
             all.merge(answer.ok_or_else(|| {
-                Refusal::InvalidCombination(
+                invalid_combination(
                     "The query covers too many stored points. Ask for a shorter time.".into(),
                 )
             })?);
@@ -153,6 +154,8 @@ impl History {
                 return Ok(answers);
             }
         }
-        Err(Refusal::Unavailable(why))
+        Err(Refusal::Unavailable(format!(
+            "The history of metrics is unavailable: {why}"
+        )))
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use quorate_metrics::{Metric, Series, Summary};
+use quorate_wire::frame::{Refusal, require};
 
 use crate::history::History;
 use crate::query::expression::Expression;
@@ -12,7 +13,7 @@ use crate::query::math::{self, Line, Value};
 use crate::query::search::Search;
 use crate::query::shapes::Query;
 use crate::query::statistic::Statistic;
-use crate::refusal::{Refusal, require};
+use crate::refusal::invalid_combination;
 
 /// AWS's bounds.
 const QUERIES_MAX: usize = 500;
@@ -198,9 +199,9 @@ impl Plan {
             require(found.len() <= FOUND_MAX, || {
                 format!("A search matches more than {FOUND_MAX} metrics. Narrow it.")
             })?;
-            sheet.spend(found.len()).map_err(|why| {
-                Refusal::InvalidCombination(format!("The query is refused: {why}."))
-            })?;
+            sheet
+                .spend(found.len())
+                .map_err(|why| invalid_combination(format!("The query is refused: {why}.")))?;
             wanted.extend(found.into_iter().map(|metric| (key, source, metric)));
         }
         for chunk in

@@ -1,10 +1,11 @@
 //! Metrics and queries as requests and alarms spell them.
 
+use quorate_wire::frame::Refusal;
 use serde::{Deserialize, Serialize};
 
 use quorate_metrics::{Metric, Subject};
 
-use crate::refusal::Refusal;
+use crate::refusal::invalid_value;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -91,7 +92,7 @@ pub(crate) fn check_period(period_s: u32) -> Result<u64, Refusal> {
     if [1, 5, 10, 20, 30].contains(&period_s) || (period_s > 0 && period_s.is_multiple_of(60)) {
         return Ok(period_s.into());
     }
-    Err(Refusal::InvalidValue(
+    Err(invalid_value(
         "The parameter Period must be a value in the set [ 1, 5, 10, 20, 30 ] or a multiple of 60."
             .into(),
     ))

@@ -1,8 +1,9 @@
 //! The statistics of a period.
 
 use quorate_metrics::Summary;
+use quorate_wire::frame::Refusal;
 
-use crate::refusal::Refusal;
+use crate::refusal::invalid_value;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Statistic {
@@ -27,7 +28,7 @@ impl Statistic {
             ("Maximum", _) => Statistic::Maximum,
             (_, Some(percent @ 0.0..=100.0)) => Statistic::Percentile(percent),
             _ => {
-                return Err(Refusal::InvalidValue(format!(
+                return Err(invalid_value(format!(
                     "The statistic {name:.40} is not supported. Use SampleCount, Sum, Average, Minimum, Maximum, or p0 to p100."
                 )));
             }

@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 
 use quorate_base::{AccountId, Arn};
 use quorate_control::{Catalog, CatalogError, Contested, Stored};
+use quorate_wire::access::Scope;
 
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
@@ -18,6 +19,8 @@ pub(crate) struct Context<'a> {
     pub(crate) operation: &'a str,
     /// The host and port that the caller called.
     pub(crate) host: &'a str,
+    /// The objects that the caller may import; none if it may import all.
+    pub(crate) scope: Option<&'a Scope>,
     /// The first table whose items it is about, for metrics.
     pub(crate) first_table: &'a OnceLock<TableNumber>,
 }

@@ -8,8 +8,10 @@ use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Response, StatusCode};
 use quorate_base::RegionName;
+use quorate_wire::access::Scope;
 use quorate_wire::access::{Depth, Need, Needs, Operation, target_operation};
 use quorate_wire::error::FrontDoorError;
+use quorate_wire::model::Operations;
 use quorate_wire::service::{Answer, Call, Service};
 use serde_json::json;
 
@@ -18,6 +20,7 @@ use crate::api::counters::Counters;
 use crate::api::dispatch::dispatch;
 use crate::api::encoding::{pack, unpack};
 use crate::api::error::ApiError;
+use crate::api::model::Op;
 use crate::api::region::DynamoDbRegion;
 use crate::api::{rights, streams};
 use crate::model::TableNumber;
@@ -72,6 +75,7 @@ impl DynamoDbService {
             operation,
             host: header("host").unwrap_or("localhost"),
             first_table,
+            scope: None,
         })
     }
 
@@ -81,12 +85,34 @@ impl DynamoDbService {
             self.context(call, &first_table)?,
             unpack(&call.headers, &call.body)?,
         );
-        rights::with_key_needs(&context, &body, rights::needs(&context, &body, depth)?)
+        rights::needs(&context, &body, depth)
     }
 
-    async fn answer(&self, call: &Call) -> Result<Vec<u8>, ApiError> {
+    fn serve(&self, call: Call, scope: Option<Scope>) -> Answer<'_> {
+        Box::pin(async move {
+            let began = Instant::now();
+            let response = match self.answer(&call, scope.as_ref()).await {
+                Ok(body) => respond(StatusCode::OK, &call.request_id, &call.headers, body),
+                Err(error) => {
+                    if error.status.is_server_error() {
+                        tracing::warn!(request = call.request_id, %error, "a DynamoDB call failed");
+                    }
+                    let body = error.body().to_string().into_bytes();
+                    respond(error.status, &call.request_id, &call.headers, body)
+                }
+            };
+            self.counters
+                .note(operation(&call), response.status(), began.elapsed());
+            response
+        })
+    }
+
+    async fn answer(&self, call: &Call, scope: Option<&Scope>) -> Result<Vec<u8>, ApiError> {
         let first_table = OnceLock::new();
-        let context = self.context(call, &first_table)?;
+        let context = Context {
+            scope,
+            ..self.context(call, &first_table)?
+        };
         let Context {
             region, operation, ..
         } = context;
@@ -183,7 +209,7 @@ impl Service for DynamoDbService {
     }
 
     fn operation(&self, call: &Call) -> Option<Operation> {
-        target_operation(call).map(rights::operation)
+        target_operation(call).map(Op::audited)
     }
 
     fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
@@ -196,22 +222,11 @@ impl Service for DynamoDbService {
     }
 
     fn call(&self, call: Call) -> Answer<'_> {
-        Box::pin(async move {
-            let began = Instant::now();
-            let response = match self.answer(&call).await {
-                Ok(body) => respond(StatusCode::OK, &call.request_id, &call.headers, body),
-                Err(error) => {
-                    if error.status.is_server_error() {
-                        tracing::warn!(request = call.request_id, %error, "a DynamoDB call failed");
-                    }
-                    let body = error.body().to_string().into_bytes();
-                    respond(error.status, &call.request_id, &call.headers, body)
-                }
-            };
-            self.counters
-                .note(operation(&call), response.status(), began.elapsed());
-            response
-        })
+        self.serve(call, None)
+    }
+
+    fn call_within(&self, call: Call, scope: Scope) -> Answer<'_> {
+        self.serve(call, Some(scope))
     }
 
     fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {

@@ -30,6 +30,8 @@ pub(super) enum JobError {
     NoQuorum(String),
     #[error("the backup was changed concurrently")]
     Overtaken,
+    #[error("the caller's policies do not allow s3:GetObject on every object below the prefix")]
+    Denied,
 }
 
 impl JobError {

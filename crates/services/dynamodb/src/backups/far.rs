@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_base::RegionName;
+use quorate_neighbours::Shares;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
@@ -33,15 +35,19 @@ pub(crate) fn route(
     router: &mut Router,
 ) {
     let (backups, tables) = (catalog.clone(), catalog.clone());
-    offer(links, router, BACKUP, move |_, id: String| {
-        backup(backups.clone(), id)
+    offer(links, router, BACKUP, move |from, id: String| {
+        backup(backups.clone(), from, id)
     });
     offer(links, router, RECOVERY, move |_, name| {
         recovery(tables.clone(), calls.clone(), name)
     });
 }
 
-async fn backup(catalog: Catalog, id: String) -> Result<Option<Backup>, KeyError> {
+async fn backup(
+    catalog: Catalog,
+    from: RegionName,
+    id: String,
+) -> Result<Option<Backup>, KeyError> {
     let found = catalog
         .read::<Backup>(&id)
         .await?
@@ -50,6 +56,11 @@ async fn backup(catalog: Catalog, id: String) -> Result<Option<Backup>, KeyError
         .as_ref()
         .and_then(|backup| backup.table.sse_key_arn.as_deref());
     require_usable(catalog.view(), key)?;
+    if let Some(backup) = &found {
+        Shares::of(&catalog, &from)
+            .open_folder(backup.folder())
+            .await?;
+    }
     Ok(found)
 }
 

@@ -28,6 +28,16 @@ pub(super) async fn import(
     let prefix = place.prefix.as_deref().unwrap_or_default();
     let mut keys = bucket.list(prefix).await?;
     keys.retain(|key| !key.starts_with(LOGS));
+    let mut arns = keys
+        .iter()
+        .map(|key| format!("arn:aws:s3:::{}/{key}", place.bucket));
+    if import
+        .scope
+        .as_ref()
+        .is_some_and(|scope| !arns.all(|arn| scope.admits(&arn)))
+    {
+        return Err(JobError::Denied);
+    }
     let mut log = ImportLog::default();
     let typed: Vec<_> = import
         .table

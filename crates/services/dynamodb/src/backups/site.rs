@@ -38,9 +38,13 @@ impl Site {
 }
 
 impl Backup {
-    /// The name of something of this backup in the archive. Regions may share an archive: the table's UUID keeps them apart.
+    /// Its folder in the archive. Regions may share an archive: the table's UUID keeps them apart.
+    pub(super) fn folder(&self) -> String {
+        format!("dynamodb/{}/{}", self.table.table_id, self.id())
+    }
+
     pub(super) fn object(&self, below: &str) -> Result<ObjectName, JobError> {
-        Ok(format!("dynamodb/{}/{}/{below}", self.table.table_id, self.id()).parse()?)
+        Ok(format!("{}/{below}", self.folder()).parse()?)
     }
 
     /// The names of the objects that its moments from `earliest` on need.

@@ -69,7 +69,7 @@ fn failed(error: JobError) -> Result<Tally, JobError> {
     let code = match &error {
         _ if error.passes() => return Err(error),
         JobError::Archive(ArchiveError::NoBucket { .. }) => "S3NoSuchBucket",
-        JobError::Archive(ArchiveError::Refused { .. }) => "S3AccessDenied",
+        JobError::Archive(ArchiveError::Refused { .. }) | JobError::Denied => "S3AccessDenied",
         JobError::Archive(ArchiveError::BadName { .. }) => "ValidationException",
         _ => "InternalServerError",
     };

@@ -1,6 +1,6 @@
 //! What a table's record says of its global table. Regions exchange it, and end with the same in any order. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -184,6 +184,28 @@ impl TableRecord {
             .is_some_and(|global| global.group.is_strong)
     }
 
+    /// The regions that may have its KMS key. A replica that was given none names its source's, with its own region in the ARN.
+    pub(crate) fn key_regions(&self) -> Vec<RegionName> {
+        let has_own = self
+            .global
+            .as_ref()
+            .is_some_and(|global| global.overrides(global.group.own).key.is_some());
+        if has_own || self.sse_key_arn.is_none() {
+            return Vec::new();
+        }
+        let members = self
+            .global
+            .iter()
+            .flat_map(|global| global.group.members.values());
+        let regions = members
+            .filter(|member| !member.is_witness)
+            .map(|member| &member.region);
+        BTreeSet::from_iter(regions.chain(&self.former_key_regions))
+            .into_iter()
+            .cloned()
+            .collect()
+    }
+
     /// Its global table, if it is that member.
     pub(crate) fn global_as(&self, member: MemberId) -> Option<&Global> {
         self.global
@@ -243,6 +265,7 @@ impl TableRecord {
 
     /// Makes it a table of this region alone. One that never had all items goes, as does a witness.
     pub(crate) fn leave_global(&mut self) {
+        self.former_key_regions = self.key_regions();
         let is_witness = self
             .global
             .take()

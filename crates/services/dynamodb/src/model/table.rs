@@ -238,6 +238,9 @@ pub struct TableRecord {
     /// How often the resource policy was set or removed; AWS's `RevisionId`.
     #[serde(default)]
     pub resource_policy_revision: u64,
+    /// The regions that may have its KMS key, if it was a replica or is restored from one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_key_regions: Vec<quorate_base::RegionName>,
     /// Its streams, and the backups that read its changes.
     #[serde(default, skip_serializing_if = "TableTaps::is_unused")]
     pub taps: TableTaps,
@@ -294,6 +297,7 @@ impl TableRecord {
             ttl: None,
             resource_policy: None,
             resource_policy_revision: 0,
+            former_key_regions: self.key_regions(),
             taps: TableTaps::default(),
             filling: Some(filling),
             global: None,

@@ -80,6 +80,9 @@ pub(crate) struct Import {
     pub(crate) table: TableRecord,
     pub(crate) format: Format,
     pub(crate) compression: Compression,
+    /// The objects that its caller may read; none for an administrator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) scope: Option<quorate_wire::access::Scope>,
 }
 
 impl Transfer {

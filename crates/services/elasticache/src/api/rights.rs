@@ -1,151 +1,179 @@
-//! The rights that each action needs. Source: the Service Authorization Reference for ElastiCache.
+//! The rights that each action needs.
 
 use quorate_base::Arn;
+use quorate_control::{CatalogError, View};
+use quorate_kms::Via;
+use quorate_wire::access::keys::{ConditionKey, elasticache as key};
 use quorate_wire::access::{Depth, Need};
-use quorate_wire::query_rules::{Rule, mentions, with_request_tags};
+use quorate_wire::model::Operations;
+use quorate_wire::query_rules::{mentions, with_request_tags};
 
 use crate::api::cache::Caches;
-use crate::api::{Context, Result, invalid, parameter_group};
+use crate::api::model::{Op, member as m};
+use crate::api::rules::{Kind, Use, rule};
+use crate::api::{Context, Result, parameter_group};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
-
-/// Besides the kinds of ARNs: `arn` is any of them, and `bucket` is one that is written to.
-#[rustfmt::skip]
-const RULES: &[Rule] = &[
-    ("CreateReplicationGroup DescribeReplicationGroups ModifyReplicationGroup DeleteReplicationGroup",
-        "ReplicationGroupId=replicationgroup"),
-    ("ModifyReplicationGroupShardConfiguration IncreaseReplicaCount DecreaseReplicaCount TestFailover",
-        "ReplicationGroupId=replicationgroup"),
-    ("ListAllowedNodeTypeModifications", "ReplicationGroupId=replicationgroup CacheClusterId=cluster"),
-    ("CreateCacheCluster DescribeCacheClusters ModifyCacheCluster RebootCacheCluster DeleteCacheCluster", "CacheClusterId=cluster"),
-    ("CreateServerlessCache DescribeServerlessCaches ModifyServerlessCache DeleteServerlessCache",
-        "ServerlessCacheName=serverlesscache"),
-    ("CreateServerlessCacheSnapshot DescribeServerlessCacheSnapshots ExportServerlessCacheSnapshot DeleteServerlessCacheSnapshot",
-        "ServerlessCacheSnapshotName=serverlesscachesnapshot"),
-    ("CopyServerlessCacheSnapshot",
-        "TargetServerlessCacheSnapshotName=serverlesscachesnapshot SourceServerlessCacheSnapshotName=serverlesscachesnapshot"),
-    ("CreateCacheParameterGroup DescribeCacheParameterGroups DescribeCacheParameters", "CacheParameterGroupName=parametergroup"),
-    ("ModifyCacheParameterGroup ResetCacheParameterGroup DeleteCacheParameterGroup", "CacheParameterGroupName=parametergroup"),
-    ("CreateCacheSubnetGroup DescribeCacheSubnetGroups ModifyCacheSubnetGroup DeleteCacheSubnetGroup",
-        "CacheSubnetGroupName=subnetgroup"),
-    ("CreateUser DescribeUsers ModifyUser DeleteUser", "UserId=user"),
-    ("CreateUserGroup DescribeUserGroups ModifyUserGroup DeleteUserGroup", "UserGroupId=usergroup"),
-    ("CreateSnapshot DescribeSnapshots DeleteSnapshot", "SnapshotName=snapshot"),
-    ("CopySnapshot", "TargetSnapshotName=snapshot SourceSnapshotName=snapshot"),
-    ("AddTagsToResource RemoveTagsFromResource ListTagsForResource", "ResourceName=arn"),
-    ("DescribeEngineDefaultParameters DescribeCacheEngineVersions DescribeEvents", ""),
-    // Further resources of the actions above.
-    ("CreateSnapshot", "ReplicationGroupId=replicationgroup CacheClusterId=cluster"),
-    ("CreateCacheCluster", "ReplicationGroupId=replicationgroup"),
-    ("CreateReplicationGroup", "PrimaryClusterId=cluster"),
-    ("CreateServerlessCacheSnapshot", "ServerlessCacheName=serverlesscache"),
-    ("ExportServerlessCacheSnapshot", "S3BucketName=bucket"),
-    ("CreateReplicationGroup CreateCacheCluster CreateServerlessCache",
-        "SnapshotName=snapshot ServerlessCacheSnapshotName=serverlesscachesnapshot SnapshotArnsToRestore=arn CacheSubnetGroupName=subnetgroup"),
-    ("CreateReplicationGroup ModifyReplicationGroup CreateCacheCluster ModifyCacheCluster CreateServerlessCache ModifyServerlessCache",
-        "CacheParameterGroupName=parametergroup UserGroupId=usergroup UserGroupIds=usergroup UserGroupIdsToAdd=usergroup"),
-    ("CreateUserGroup ModifyUserGroup", "UserIds=user UserIdsToAdd=user UserIdsToRemove=user"),
-    ("DeleteReplicationGroup DeleteCacheCluster", "FinalSnapshotIdentifier=snapshot>CreateSnapshot"),
-    ("DeleteServerlessCache", "FinalSnapshotName=serverlesscachesnapshot>CreateServerlessCacheSnapshot"),
-];
 
 /// A user group has up to 100 users.
 const RESOURCES_MAX: usize = 101;
 
 /// Condition keys, and the members that give their values.
-const KEYS: &[(&str, &str)] = &[
-    ("CacheNodeType", "CacheNodeType"),
-    ("CacheParameterGroupName", "CacheParameterGroupName"),
-    ("DataStorageUnit", "CacheUsageLimits.DataStorage.Unit"),
-    ("EngineType", "Engine"),
-    ("EngineVersion", "EngineVersion"),
-    ("KmsKeyId", "KmsKeyId"),
-    ("MaximumDataStorage", "CacheUsageLimits.DataStorage.Maximum"),
-    ("MinimumDataStorage", "CacheUsageLimits.DataStorage.Minimum"),
+const KEYS: &[(ConditionKey, &str)] = &[
+    (key::CacheNodeType, m::CacheNodeType),
+    (key::CacheParameterGroupName, m::CacheParameterGroupName),
+    (key::DataStorageUnit, "CacheUsageLimits.DataStorage.Unit"),
+    (key::EngineType, m::Engine),
+    (key::EngineVersion, m::EngineVersion),
+    (key::KmsKeyId, m::KmsKeyId),
     (
-        "MaximumECPUPerSecond",
+        key::MaximumDataStorage,
+        "CacheUsageLimits.DataStorage.Maximum",
+    ),
+    (
+        key::MinimumDataStorage,
+        "CacheUsageLimits.DataStorage.Minimum",
+    ),
+    (
+        key::MaximumECPUPerSecond,
         "CacheUsageLimits.ECPUPerSecond.Maximum",
     ),
     (
-        "MinimumECPUPerSecond",
+        key::MinimumECPUPerSecond,
         "CacheUsageLimits.ECPUPerSecond.Minimum",
     ),
-    ("NumNodeGroups", "NumNodeGroups"),
-    ("NumNodeGroups", "NodeGroupCount"),
-    ("ReplicasPerNodeGroup", "ReplicasPerNodeGroup"),
-    ("ReplicasPerNodeGroup", "NewReplicaCount"),
-    ("SnapshotRetentionLimit", "SnapshotRetentionLimit"),
-    ("UserAuthenticationMode", "AuthenticationMode.Type"),
+    (key::NumNodeGroups, m::NumNodeGroups),
+    (key::NumNodeGroups, m::NodeGroupCount),
+    (key::ReplicasPerNodeGroup, m::ReplicasPerNodeGroup),
+    (key::ReplicasPerNodeGroup, m::NewReplicaCount),
+    (key::SnapshotRetentionLimit, m::SnapshotRetentionLimit),
+    (key::UserAuthenticationMode, "AuthenticationMode.Type"),
 ];
-const SWITCHES: [&str; 4] = [
-    "AtRestEncryptionEnabled",
-    "AutomaticFailoverEnabled",
-    "MultiAZEnabled",
-    "TransitEncryptionEnabled",
+const SWITCHES: [(ConditionKey, &str); 3] = [
+    (key::AtRestEncryptionEnabled, m::AtRestEncryptionEnabled),
+    (key::AutomaticFailoverEnabled, m::AutomaticFailoverEnabled),
+    (key::MultiAZEnabled, m::MultiAZEnabled),
 ];
+const VIA: Via<'static> = Via {
+    service: "elasticache",
+    context: &[],
+};
 
 pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Need>> {
-    let caches = match depth {
-        Depth::Keys => Some(Caches::read(context).await?),
-        Depth::Resources => None,
+    let (params, view) = (&context.params, context.catalog().view());
+    let Some(action) = Op::parse(context.action) else {
+        return Ok(Vec::new());
     };
-    let is_sharded = match (depth, context.action) {
-        (Depth::Keys, "CreateReplicationGroup") => Some(asks_for_cluster_mode(context).await?),
+    let on = |action: Op, arn: &str| Need::new(format!("elasticache:{}", action.name()), arn);
+    let mentioned = mentions(rule(action), params, RESOURCES_MAX)?;
+    if mentioned.is_empty() {
+        return Ok(vec![on(action, "*")]);
+    }
+    let has_source = mentioned
+        .iter()
+        .any(|(used, _)| matches!(used, Use::Source(_)));
+    let caches = if has_source || depth == Depth::Keys {
+        Some(Caches::read(context).await?)
+    } else {
+        None
+    };
+    let is_sharded = match (depth, action) {
+        (Depth::Keys, Op::CreateReplicationGroup) => Some(asks_for_cluster_mode(context).await?),
         _ => None,
     };
     let mut needs = Vec::new();
-    let mentioned = mentions(RULES, context.action, &context.params);
-    if mentioned.len() > RESOURCES_MAX {
-        return invalid(format!(
-            "A request names at most {RESOURCES_MAX} resources."
-        ));
-    }
-    for mention in mentioned {
-        let (action, name) = (
-            format!("elasticache:{}", mention.action),
-            mention.name.to_ascii_lowercase(),
-        );
+    let mut steps = VIA.needs(view, params.text(m::KmsKeyId), Via::ATTACH)?;
+    for (used, name) in mentioned {
+        let (kind, action) = match used {
+            Use::Plain(kind) | Use::Source(kind) => (kind, action),
+            Use::Creates(kind, other) => (kind, other),
+            Use::Bucket => {
+                steps.push(
+                    Need::new("s3:PutObject", format!("arn:aws:s3:::{name}/*"))
+                        .via("elasticache")
+                        .with_unknown_service_keys(),
+                );
+                continue;
+            }
+        };
+        let name = name.to_ascii_lowercase();
         let arn = name.parse::<Arn>().ok();
-        let (kind, id) = arn
+        let (word, id) = arn
             .as_ref()
             .and_then(|arn| arn.resource.split_once(':'))
-            .unwrap_or((mention.kind, &name));
-        needs.push(match (mention.kind, &caches) {
-            ("", _) => Need::new(action, "*"),
-            ("bucket", _) => Need::new("s3:PutObject", format!("arn:aws:s3:::{}/*", mention.name))
-                .with_unknown_keys(),
-            (_, None) => Need::new(action, context.arn(kind, id)),
-            (_, Some(caches)) => {
-                let tags = tags_of(context, caches, kind, id)?
-                    .into_iter()
-                    .flatten()
-                    .map(|tag| (tag.key, tag.value));
-                with_keys(
-                    context,
-                    Need::new(action, context.arn(kind, id))
-                        .resource_tags(tags)
-                        .key("elasticache:ClusterModeEnabled", is_sharded),
-                )?
+            .unwrap_or((kind.word(), &name));
+        let kind = Kind::parse(word).unwrap_or(kind);
+        let mut need = on(action, &context.arn(kind.word(), id));
+        if let Some(caches) = &caches {
+            let tags = tags_of(context, caches, kind, id)?
+                .into_iter()
+                .flatten()
+                .map(|tag| (tag.key, tag.value));
+            need = with_keys(
+                context,
+                need.resource_tags(tags)
+                    .key(key::ClusterModeEnabled, is_sharded),
+            )?;
+            if matches!(used, Use::Source(_)) {
+                steps.extend(VIA.source_needs(
+                    view,
+                    key_of(view, caches, kind, id)?.as_deref(),
+                    Via::ATTACH,
+                )?);
             }
-        });
+        }
+        needs.push(need);
     }
-    Ok(with_request_tags(
-        needs,
-        "elasticache",
-        context.action,
-        &context.params,
-    )?)
+    Ok([
+        with_request_tags(needs, "elasticache", action.signature(), params)?,
+        steps,
+    ]
+    .concat())
+}
+
+/// Adds the tags of the need's replication group.
+///
+/// # Errors
+/// When its record cannot be read.
+pub fn complete(view: &View, arn: &Arn, need: Need) -> std::result::Result<Need, CatalogError> {
+    let group = view.read::<Cache>(
+        arn.resource
+            .strip_prefix("replicationgroup:")
+            .unwrap_or_default(),
+    )?;
+    Ok(need.resource_tags(
+        group
+            .into_iter()
+            .flat_map(|it| it.record.tags)
+            .map(|tag| (tag.key, tag.value)),
+    ))
+}
+
+/// The KMS key of a cache or a snapshot.
+fn key_of(view: &View, caches: &Caches, kind: Kind, id: &str) -> Result<Option<String>> {
+    Ok(match kind {
+        Kind::Cluster => caches
+            .cluster(id)
+            .ok()
+            .and_then(|found| found.stored.record.settings.kms_key.clone()),
+        Kind::Group | Kind::Serverless => view
+            .read::<Cache>(id)?
+            .and_then(|it| it.record.settings.kms_key),
+        _ => view
+            .read::<Snapshot>(id)?
+            .and_then(|it| it.record.settings.kms_key),
+    })
 }
 
 async fn asks_for_cluster_mode(context: &Context<'_>) -> Result<bool> {
     let params = &context.params;
-    let mut asks =
-        params.text("ClusterMode") == Some("enabled") || params.integer("NumNodeGroups")? > Some(1);
-    if let Some(name) = params.text("CacheParameterGroupName") {
+    let mut asks = params.text(m::ClusterMode) == Some("enabled")
+        || params.integer(m::NumNodeGroups)? > Some(1);
+    if let Some(name) = params.text(m::CacheParameterGroupName) {
         asks |= parameter_group::find(context, name).await?.cluster_mode() == Some(true);
     }
     if let Some(name) = params
-        .text("SnapshotName")
-        .or(params.text("ServerlessCacheSnapshotName"))
+        .text(m::SnapshotName)
+        .or(params.text(m::ServerlessCacheSnapshotName))
     {
         let source = context.read::<Snapshot>(&name.to_ascii_lowercase()).await?;
         asks |= source.is_some_and(|it| it.record.settings.cluster_mode);
@@ -163,13 +191,13 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
     }
     for (key, member) in KEYS {
         let value = params.text(member).map(|text| {
-            if matches!(*key, "DataStorageUnit" | "KmsKeyId") {
+            if [key::DataStorageUnit, key::KmsKeyId].contains(key) {
                 text.to_owned()
             } else {
                 text.to_ascii_lowercase()
             }
         });
-        need = need.key(&format!("elasticache:{key}"), value);
+        need = need.key(*key, value);
     }
     for (list, item, member) in [
         (
@@ -184,7 +212,7 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
             .into_iter()
             .map(|shard| shard.integer(member));
         need = need.key(
-            "elasticache:ReplicasPerNodeGroup",
+            key::ReplicasPerNodeGroup,
             counts
                 .collect::<std::result::Result<Vec<_>, _>>()?
                 .into_iter()
@@ -192,43 +220,53 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
         );
     }
     // A Deny on `false` must also hold for a request that leaves the switch out.
-    let unset = matches!(action, "CreateReplicationGroup" | "CreateCacheCluster").then_some(false);
-    for switch in SWITCHES {
-        need = need.key(
-            &format!("elasticache:{switch}"),
-            params.boolean(switch)?.or(unset),
-        );
+    let unset = matches!(
+        Op::parse(action),
+        Some(Op::CreateReplicationGroup | Op::CreateCacheCluster)
+    )
+    .then_some(false);
+    for (key, switch) in SWITCHES {
+        need = need.key(key, params.boolean(switch)?.or(unset));
     }
-    let mode = "elasticache:UserAuthenticationMode";
+    // In the mode `preferred` a cache takes plain connections too.
+    let has_tls = params.boolean(m::TransitEncryptionEnabled)?.or(unset);
+    let requires_tls = params
+        .text(m::TransitEncryptionMode)
+        .map(|mode| mode == "required" && has_tls != Some(false));
+    need = need.key(key::TransitEncryptionEnabled, requires_tls.or(has_tls));
+    let mode = key::UserAuthenticationMode;
     Ok(need
         .key(
-            "elasticache:AuthTokenEnabled",
-            params.text("AuthToken").map(|_| true).or(unset),
+            key::AuthTokenEnabled,
+            params.text(m::AuthToken).map(|_| true).or(unset),
         )
         .key(
-            "elasticache:ReplicasPerNodeGroup",
+            key::ReplicasPerNodeGroup,
             params
-                .integer("NumCacheClusters")?
+                .integer(m::NumCacheClusters)?
                 .map(|all| all.saturating_sub(1)),
         )
         .key(
             mode,
             params
-                .flag("NoPasswordRequired")?
+                .flag(m::NoPasswordRequired)?
                 .then_some("no-password-required"),
         )
-        .key(mode, params.leaves("Passwords").first().map(|_| "password")))
+        .key(
+            mode,
+            params.leaves(m::Passwords).first().map(|_| "password"),
+        ))
 }
 
 fn tags_of(
     context: &Context<'_>,
     caches: &Caches,
-    kind: &str,
+    kind: Kind,
     id: &str,
 ) -> Result<Option<Vec<Tag>>> {
     let view = context.catalog().view();
     Ok(match kind {
-        "cluster" => caches.cluster(id).ok().map(|found| {
+        Kind::Cluster => caches.cluster(id).ok().map(|found| {
             let cache = &found.stored.record;
             let own = found.member.and_then(|(shard, number)| {
                 cache
@@ -242,14 +280,13 @@ fn tags_of(
             });
             own.unwrap_or(&cache.tags).clone()
         }),
-        "replicationgroup" | "serverlesscache" => view.read::<Cache>(id)?.map(|it| it.record.tags),
-        "parametergroup" => view.read::<ParameterGroup>(id)?.map(|it| it.record.tags),
-        "subnetgroup" => view.read::<SubnetGroup>(id)?.map(|it| it.record.tags),
-        "snapshot" | "serverlesscachesnapshot" => {
+        Kind::Group | Kind::Serverless => view.read::<Cache>(id)?.map(|it| it.record.tags),
+        Kind::Parameters => view.read::<ParameterGroup>(id)?.map(|it| it.record.tags),
+        Kind::SubnetGroup => view.read::<SubnetGroup>(id)?.map(|it| it.record.tags),
+        Kind::Snapshot | Kind::ServerlessSnapshot => {
             view.read::<Snapshot>(id)?.map(|it| it.record.tags)
         }
-        "user" => view.read::<User>(id)?.map(|it| it.record.tags),
-        "usergroup" => view.read::<UserGroup>(id)?.map(|it| it.record.tags),
-        _ => None,
+        Kind::User => view.read::<User>(id)?.map(|it| it.record.tags),
+        Kind::UserGroup => view.read::<UserGroup>(id)?.map(|it| it.record.tags),
     })
 }

@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 use quorate_base::RegionName;
-use quorate_kms::Via;
 use quorate_wire::access::{Depth, Need};
 use quorate_wire::query_service::{Asked, QueryApi, QueryService};
 
@@ -19,6 +18,7 @@ pub struct ElastiCacheApi;
 impl QueryApi for ElastiCacheApi {
     const SIGNING_NAME: &'static str = "elasticache";
     const NAMESPACE: &'static str = "http://elasticache.amazonaws.com/doc/2015-02-02/";
+    type Op = super::model::Op;
     type Region = ElastiCacheRegion;
     type Error = ElastiCacheError;
 
@@ -34,19 +34,7 @@ impl QueryApi for ElastiCacheApi {
         asked: Asked<'_, ElastiCacheRegion>,
         depth: Depth,
     ) -> Result<Vec<Need>, ElastiCacheError> {
-        let context = context(asked);
-        let mut needs = rights::needs(&context, depth).await?;
-        // An action without a rule keeps having none.
-        let key = context
-            .params
-            .text("KmsKeyId")
-            .filter(|_| !needs.is_empty());
-        let via = Via {
-            service: Self::SIGNING_NAME,
-            context: &[],
-        };
-        needs.extend(via.needs(context.catalog().view(), key, Via::ATTACH)?);
-        Ok(needs)
+        rights::needs(&context(asked), depth).await
     }
 
     fn wire(error: &ElastiCacheError) -> (StatusCode, &'static str) {

@@ -1,16 +1,15 @@
 //! The operations on experiments.
 
+use quorate_wire::frame::{Refusal, date, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
 
-use crate::api::request::{Request, date, require_same, with};
+use crate::api::request::{Request, require_same, with};
 use crate::api::templates;
 use crate::experiment::{Experiment, Progress, Pulse, Resolved, Status};
-use crate::refusal::{Refusal, require};
 use crate::run::run;
-use crate::tags::check_tags;
 
 /// AWS's quota.
 const ACTIVE_MAX: usize = 5;
@@ -47,10 +46,17 @@ pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 async fn asked(request: &Request<'_>, request_digest: String) -> Result<Experiment, Refusal> {
-    let template_id: String = request.field("experimentTemplateId")?;
-    let tags = request.field("tags")?;
-    check_tags(&tags)?;
-    let mode = &request.body["experimentOptions"]["actionsMode"];
+    let template_id = request
+        .input
+        .experiment_template_id
+        .cloned()
+        .unwrap_or_default();
+    let tags = request.tag_change()?.added;
+    let mode = &request
+        .input
+        .experiment_options
+        .cloned()
+        .unwrap_or_default()["actionsMode"];
     require(
         mode.is_null() || mode == "run-all" || mode == "skip-all",
         || format!("The actionsMode must be run-all or skip-all, not {mode}."),
@@ -85,14 +91,14 @@ pub(super) async fn find(request: &Request<'_>, id: &str) -> Result<Stored<Exper
 }
 
 pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
-    let stored = find(request, &request.name).await?;
+    let stored = find(request, request.name()).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
 /// The newest come first.
 pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
     let mut all = request.region.catalog.list::<Experiment>().await?;
-    if let Some(template) = request.query("experimentTemplateId").first() {
+    if let Some(template) = request.input.experiment_template_id.get() {
         all.retain(|stored| stored.record.template_id == *template);
     }
     let item = |Stored { id, record, .. }: &Stored<Experiment>| {
@@ -104,7 +110,7 @@ pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
 
 /// An experiment that has ended stays as it is: tests stop theirs when they clean up.
 pub(super) async fn stop(request: &Request<'_>) -> Result<Value, Refusal> {
-    let stored = find(request, &request.name).await?;
+    let stored = find(request, request.name()).await?;
     let mut experiment = stored.record.clone();
     if !experiment.progress.status.has_ended() {
         let progress = &mut experiment.progress;
@@ -116,11 +122,11 @@ pub(super) async fn stop(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 pub(super) async fn resolved_targets(request: &Request<'_>) -> Result<Value, Refusal> {
-    let experiment = find(request, &request.name).await?.record;
-    let asked = request.query("targetName");
+    let experiment = find(request, request.name()).await?.record;
+
     let mut items = Vec::new();
     for (name, resources) in &experiment.resolved {
-        if asked.is_empty() || asked.contains(&name.as_str()) {
+        if request.input.target_name.admits(name) {
             items.extend(resources.iter().map(|resource| {
                 let item = json!({
                     "resourceType": experiment.plan.targets[name].resource_type,

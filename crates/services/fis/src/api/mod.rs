@@ -1,9 +1,11 @@
 //! The API of FIS: REST with JSON. Handlers validate and write records; `run` does the work.
 
 mod experiments;
+mod model;
 mod offers;
 mod request;
 mod rights;
+mod routes;
 mod service;
 mod tagging;
 mod templates;

@@ -1,13 +1,13 @@
 //! The operations that list actions and resource types.
 
+use quorate_wire::frame::Refusal;
 use serde_json::{Value, json};
 
 use crate::api::request::{Request, with};
 use crate::catalogue::{self, ACTIONS, Offer, Parameter, RESOURCE_TYPES, ResourceType, listed};
-use crate::refusal::Refusal;
 
 pub(super) fn action(request: &Request<'_>) -> Result<Value, Refusal> {
-    let offer = catalogue::offer(&request.name);
+    let offer = catalogue::offer(request.name());
     let offer = offer.ok_or_else(|| not_offered(request, ACTIONS.iter().map(|offer| offer.id)))?;
     Ok(json!({ "action": with(of_action(request, offer), parameters(offer.parameters)) }))
 }
@@ -18,7 +18,7 @@ pub(super) fn actions(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 pub(super) fn resource_type(request: &Request<'_>) -> Result<Value, Refusal> {
-    let known = catalogue::resource_type(&request.name);
+    let known = catalogue::resource_type(request.name());
     let known = known.ok_or_else(|| not_offered(request, RESOURCE_TYPES.iter().map(|t| t.name)))?;
     Ok(json!({ "targetResourceType": with(of_type(known), parameters(known.parameters)) }))
 }
@@ -32,7 +32,7 @@ pub(super) fn resource_types(request: &Request<'_>) -> Result<Value, Refusal> {
 fn not_offered(request: &Request<'_>, offered: impl Iterator<Item = &'static str>) -> Refusal {
     Refusal::NotFound(format!(
         "Quorate does not offer {}. It offers {}.",
-        request.name,
+        request.name(),
         listed(offered)
     ))
 }

@@ -2,44 +2,49 @@
 //!
 //! An experiment acts as an administrator, not as its role. So whoever writes or starts a template must hold the rights to its faults.
 
-use serde_json::json;
+use quorate_wire::access::Lookup;
+use quorate_wire::frame::Refusal;
+use quorate_wire::model::Operations;
 
-use quorate_wire::access::{Need, pass_role, with_tagging};
+use quorate_wire::access::{Need, pass_role};
 
-use crate::api::request::{Request, parse, with};
+use crate::api::model::Op;
+use crate::api::request::Request;
 use crate::catalogue::{Deed, offer};
 use crate::experiment::Experiment;
-use crate::refusal::Refusal;
-use crate::tags::{Tags, check_tags};
+use crate::targets::{Apis, reachable};
+use crate::template::Target;
 use crate::template::{Plan, Template};
 
 const TEMPLATE: &str = "experiment-template";
 
 pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
-    let (operation, name) = (request.operation, request.name.as_str());
-    let action = format!("fis:{operation}");
+    let (operation, name) = (request.operation, request.name());
+    let action = format!("fis:{}", operation.name());
     let (kind, id) = match operation {
-        "CreateExperimentTemplate" | "ListExperimentTemplates" => (TEMPLATE, "*"),
-        "GetExperimentTemplate" | "UpdateExperimentTemplate" | "DeleteExperimentTemplate" => {
+        Op::CreateExperimentTemplate | Op::ListExperimentTemplates => (TEMPLATE, "*"),
+        Op::GetExperimentTemplate | Op::UpdateExperimentTemplate | Op::DeleteExperimentTemplate => {
             (TEMPLATE, name)
         }
-        "StartExperiment" => (
+        Op::StartExperiment => (
             TEMPLATE,
-            request.body["experimentTemplateId"].as_str().unwrap_or("*"),
+            request.input.experiment_template_id.text().unwrap_or("*"),
         ),
-        "GetExperiment" | "StopExperiment" | "ListExperimentResolvedTargets" => {
+        Op::GetExperiment | Op::StopExperiment | Op::ListExperimentResolvedTargets => {
             ("experiment", name)
         }
-        "GetAction" => ("action", name),
-        "ListTagsForResource" | "TagResource" | "UntagResource" => name
+        Op::GetAction => ("action", name),
+        Op::ListTagsForResource | Op::TagResource | Op::UntagResource => name
             .rsplit(':')
             .next()
             .and_then(|end| end.split_once('/'))
             .unwrap_or_default(),
-        "ListExperiments" | "ListActions" | "GetTargetResourceType" | "ListTargetResourceTypes" => {
+        Op::ListExperiments
+        | Op::ListActions
+        | Op::GetTargetResourceType
+        | Op::ListTargetResourceTypes => {
             return Ok(vec![Need::new(action, "*")]);
         }
-        _ => return Ok(Vec::new()),
     };
     // The ids of templates and of experiments begin differently.
     let catalog = &request.region.catalog;
@@ -53,57 +58,58 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
         .read::<Experiment>(id)?
         .map(|it| it.record.tags));
     let own = Need::new(&action, request.arn(kind, id)).resource_tags(tags.unwrap_or_default());
-    let added: Tags = request.field("tags")?;
-    check_tags(&added)?;
-    let (mut needs, plan): (_, Option<Plan>) = match operation {
-        "CreateExperimentTemplate" => (
-            with_tagging(own, &added, &[]),
-            Some(parse(request.body.clone())?),
-        ),
-        "UpdateExperimentTemplate" => (
+    let tags = request.tag_change()?;
+    let (mut needs, plan) = match operation {
+        Op::CreateExperimentTemplate => (tags.needs(own), Some(request.plan(None)?)),
+        Op::UpdateExperimentTemplate => (
             vec![own],
-            plan.map(|plan| parse(with(json!(plan), request.body.clone())))
-                .transpose()?,
+            plan.map(|plan| request.plan(Some(&plan))).transpose()?,
         ),
-        "StartExperiment" => {
+        Op::StartExperiment => {
             let experiment = Need::new(&action, request.arn("experiment", "*"));
             (
-                [
-                    vec![own.request_tags(&added)],
-                    with_tagging(experiment, &added, &[]),
-                ]
-                .concat(),
+                [vec![own.request_tags(&tags.added)], tags.needs(experiment)].concat(),
                 plan,
             )
         }
-        "TagResource" => (vec![own.request_tags(&added)], None),
-        "UntagResource" => (vec![own.key("aws:TagKeys", request.query("tagKeys"))], None),
-        _ => (vec![own], None),
+        _ => (tags.needs(own), None),
     };
     if let Some(plan) = plan {
-        if operation != "StartExperiment" {
+        if operation != Op::StartExperiment {
             plan.check()?;
             needs.push(pass_role(&plan.role_arn, "fis"));
             needs.extend(plan.actions.values().map(|it| {
-                Need::new(&action, request.arn("action", &it.action_id)).request_tags(&added)
+                Need::new(&action, request.arn("action", &it.action_id)).request_tags(&tags.added)
             }));
         }
-        needs.extend(faults(&plan));
+        needs.extend(faults(request, &plan).await?);
     }
     Ok(needs)
 }
 
-fn faults(plan: &Plan) -> Vec<Need> {
+async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal> {
     let mut needs = Vec::new();
     for action in plan.actions.values() {
-        let deed = offer(&action.action_id).map(|offer| offer.deed);
-        let right = match deed {
-            Some(Deed::PauseReplication) => "dynamodb:InjectError",
-            Some(Deed::InterruptPower) => "elasticache:InterruptClusterAzPower",
-            Some(Deed::Failover) => "rds:FailoverDBCluster",
-            Some(Deed::Reboot) => "rds:RebootDBInstance",
+        let (right, kind) = match offer(&action.action_id).map(|offer| offer.deed) {
+            Some(Deed::PauseReplication) => ("dynamodb:InjectError", "table/"),
+            Some(Deed::InterruptPower) => {
+                ("elasticache:InterruptClusterAzPower", "replicationgroup:")
+            }
+            Some(Deed::Failover) => ("rds:FailoverDBCluster", "cluster:"),
+            Some(Deed::Reboot) => ("rds:RebootDBInstance", "db:"),
             Some(Deed::AssertAlarms) => {
-                needs.push(Need::anywhere("cloudwatch:DescribeAlarms"));
+                let names = action
+                    .list("alarmArns")
+                    .into_iter()
+                    .filter_map(quorate_cloudwatch::alarm_name);
+                let arns = names.map(|name| {
+                    request
+                        .region
+                        .arn("cloudwatch", request.account, &format!("alarm:{name}"))
+                });
+                needs.extend(arns.map(|arn| {
+                    Need::new("cloudwatch:DescribeAlarms", arn).looked_up(Lookup::Resource)
+                }));
                 continue;
             }
             Some(Deed::Wait) | None => continue,
@@ -113,27 +119,46 @@ fn faults(plan: &Plan) -> Vec<Need> {
             .values()
             .filter_map(|name| plan.targets.get(name))
         {
-            // Tags and parameters choose their resources only when the experiment runs.
-            needs.extend(
-                target
-                    .resource_arns
-                    .is_empty()
-                    .then(|| Need::anywhere(right)),
-            );
-            let spelled = |arn: &String| {
-                if matches!(deed, Some(Deed::PauseReplication)) {
-                    arn.clone()
-                } else {
-                    arn.to_ascii_lowercase()
-                }
-            };
-            needs.extend(
-                target
-                    .resource_arns
-                    .iter()
-                    .map(|arn| Need::new(right, spelled(arn)).with_unknown_keys()),
-            );
+            needs.extend(on_target(request, target, right, kind).await?);
         }
     }
-    needs
+    Ok(needs)
+}
+
+/// An experiment resolves its targets as it starts, so the resources that match now are those that it can hit.
+async fn on_target(
+    request: &Request<'_>,
+    target: &Target,
+    action: &str,
+    kind: &str,
+) -> Result<Vec<Need>, Refusal> {
+    let Request {
+        region, account, ..
+    } = *request;
+    let (service, _) = action.split_once(':').unwrap_or_default();
+    let mut arns = target.resource_arns.clone();
+    if arns.is_empty() {
+        arns = reachable(
+            &Apis {
+                region,
+                account,
+                experiment: "authorization",
+            },
+            target,
+        )
+        .await?;
+    }
+    if arns.is_empty() {
+        let any = region.arn(service, account, &format!("{kind}*"));
+        return Ok(vec![
+            Need::new(action, any).resource_tags(&target.resource_tags),
+        ]);
+    }
+    if service != "dynamodb" {
+        arns.iter_mut().for_each(|arn| arn.make_ascii_lowercase());
+    }
+    Ok(arns
+        .into_iter()
+        .map(|arn| Need::new(action, arn).looked_up(Lookup::Resource))
+        .collect())
 }

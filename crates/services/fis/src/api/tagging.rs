@@ -1,5 +1,6 @@
 //! The operations on the tags of templates and experiments.
 
+use quorate_wire::frame::{Refusal, TagMap};
 use serde_json::{Value, json};
 
 use quorate_control::{Stored, Txn};
@@ -7,8 +8,6 @@ use quorate_control::{Stored, Txn};
 use crate::api::request::Request;
 use crate::api::{experiments, templates};
 use crate::experiment::Experiment;
-use crate::refusal::Refusal;
-use crate::tags::{Tags, check_tags};
 use crate::template::Template;
 
 /// What an ARN names.
@@ -19,7 +18,7 @@ enum Tagged {
 
 impl Tagged {
     async fn find(request: &Request<'_>) -> Result<Tagged, Refusal> {
-        let arn = &request.name;
+        let arn = request.name();
         if let Some(id) = arn.strip_prefix(&request.arn("experiment-template", "")) {
             return Ok(Tagged::Template(templates::find(request, id).await?.into()));
         }
@@ -33,15 +32,14 @@ impl Tagged {
         )))
     }
 
-    fn tags(&self) -> Tags {
+    fn tags(&self) -> TagMap {
         match self {
             Tagged::Template(stored) => stored.record.tags.clone(),
             Tagged::Experiment(stored) => stored.record.tags.clone(),
         }
     }
 
-    async fn write(&self, request: &Request<'_>, tags: Tags) -> Result<Value, Refusal> {
-        check_tags(&tags)?;
+    async fn write(&self, request: &Request<'_>, tags: TagMap) -> Result<Value, Refusal> {
         let txn = match self {
             Tagged::Template(stored) => {
                 let record = stored.record.clone();
@@ -61,16 +59,8 @@ pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
     Ok(json!({ "tags": Tagged::find(request).await?.tags() }))
 }
 
-pub(super) async fn tag(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn change(request: &Request<'_>) -> Result<Value, Refusal> {
     let tagged = Tagged::find(request).await?;
-    let mut tags = tagged.tags();
-    tags.extend(request.field::<Tags>("tags")?);
-    tagged.write(request, tags).await
-}
-
-pub(super) async fn untag(request: &Request<'_>) -> Result<Value, Refusal> {
-    let tagged = Tagged::find(request).await?;
-    let (mut tags, keys) = (tagged.tags(), request.query("tagKeys"));
-    tags.retain(|key, _| !keys.contains(&key.as_str()));
+    let tags = request.tag_change()?.apply(&tagged.tags())?;
     tagged.write(request, tags).await
 }

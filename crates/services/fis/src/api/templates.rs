@@ -1,14 +1,13 @@
 //! The operations on experiment templates.
 
+use quorate_wire::frame::{Refusal, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
 
-use crate::api::request::{Request, date, parse, require_same, with};
-use crate::refusal::Refusal;
-use crate::tags::check_tags;
-use crate::template::{Plan, Template};
+use crate::api::request::{Request, require_same, with};
+use crate::template::Template;
 
 /// AWS's quota.
 const TEMPLATES_MAX: usize = 500;
@@ -17,14 +16,14 @@ pub(super) async fn create(request: &Request<'_>) -> Result<Value, Refusal> {
     let (id, request_digest) = request.identity("EXT")?;
     let now = UnixMillis::now();
     let template = Template {
-        plan: parse(request.body.clone())?,
-        tags: request.field("tags")?,
+        plan: request.plan(None)?,
+        tags: request.tag_change()?.added,
         created_at: now,
         updated_at: now,
         request_digest,
     };
     template.plan.check()?;
-    check_tags(&template.tags)?;
+
     let catalog = &request.region.catalog;
     let all = catalog.list::<Template>().await?;
     if let Some(first) = all.iter().find(|stored| stored.id == id) {
@@ -45,7 +44,7 @@ pub(super) async fn find(request: &Request<'_>, id: &str) -> Result<Stored<Templ
 }
 
 pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
-    let stored = find(request, &request.name).await?;
+    let stored = find(request, request.name()).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
@@ -57,8 +56,8 @@ pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
 
 /// Each field that is given replaces the template's.
 pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
-    let stored = find(request, &request.name).await?;
-    let mut plan: Plan = parse(with(json!(stored.record.plan), request.body.clone()))?;
+    let stored = find(request, request.name()).await?;
+    let mut plan = request.plan(Some(&stored.record.plan))?;
     // Terraform removes a configuration by sending an empty one.
     for configuration in [
         &mut plan.log_configuration,
@@ -78,7 +77,7 @@ pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 pub(super) async fn delete(request: &Request<'_>) -> Result<Value, Refusal> {
-    let stored = find(request, &request.name).await?;
+    let stored = find(request, request.name()).await?;
     let txn = Txn::new().remove(&stored);
     request.region.catalog.commit(txn).await?;
     Ok(shape(request, &stored.id, &stored.record))

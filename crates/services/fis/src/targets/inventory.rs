@@ -1,10 +1,10 @@
 //! The resources of one kind, as their service describes them.
 
+use quorate_wire::frame::TagMap;
 use serde_json::{Value, json};
 
 use quorate_base::RegionName;
 
-use crate::tags::Tags;
 use quorate_wire::client::{CACHES, QueryApi, RDS, Refused, at, text, texts};
 
 use crate::targets::apis::Apis;
@@ -15,7 +15,7 @@ use crate::world::Kind;
 pub(super) struct Candidate {
     pub(super) id: String,
     pub(super) arn: String,
-    pub(super) tags: Tags,
+    pub(super) tags: TagMap,
     /// The zones that a target's parameter is compared with.
     pub(super) zones: Vec<String>,
     /// Of a global table: its other regions.
@@ -142,7 +142,7 @@ impl Apis<'_> {
             return Ok(None);
         }
         let arn = text(&described, "TableArn");
-        let (mut all, mut asked) = (Tags::new(), json!({ "ResourceArn": arn }));
+        let (mut all, mut asked) = (TagMap::new(), json!({ "ResourceArn": arn }));
         loop {
             let page = self
                 .client()
@@ -170,7 +170,7 @@ fn is_gone(refused: &Refused) -> bool {
     refused.code.contains("NotFound")
 }
 
-fn tags(tree: &Value, path: &str) -> Tags {
+fn tags(tree: &Value, path: &str) -> TagMap {
     let pair = |tag: &Value| (text(tag, "Key"), text(tag, "Value"));
     at(tree, path).into_iter().map(pair).collect()
 }

@@ -5,4 +5,4 @@ mod inventory;
 mod select;
 
 pub(crate) use apis::Apis;
-pub(crate) use select::resolve;
+pub(crate) use select::{reachable, resolve};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_wire::client::Refused;
 use rand::seq::SliceRandom;
 
 use quorate_base::ZoneName;
@@ -55,6 +56,30 @@ pub(crate) async fn resolve(
     Ok(resolved)
 }
 
+/// The ARNs of all resources that a target's tags and filters choose at present, in any zone and number.
+pub(crate) async fn reachable(apis: &Apis<'_>, target: &Target) -> Result<Vec<String>, Refused> {
+    let Some(known) = catalogue::resource_type(&target.resource_type) else {
+        return Ok(Vec::new());
+    };
+    let all = apis.candidates(known.kind).await?.into_iter();
+    Ok(all
+        .filter(|candidate| has_traits(target, candidate))
+        .map(|candidate| candidate.arn)
+        .collect())
+}
+
+fn has_traits(target: &Target, candidate: &Candidate) -> bool {
+    target
+        .resource_tags
+        .iter()
+        .all(|(key, value)| candidate.tags.get(key) == Some(value))
+        && target.filters.iter().all(|filter| {
+            texts(&candidate.described, &filter.path)
+                .iter()
+                .any(|text| filter.values.contains(text))
+        })
+}
+
 /// Takes the first candidates that match. The error goes on from the target's name.
 fn select(
     target: &Target,
@@ -73,15 +98,10 @@ fn select(
     }
     let wanted = wanted_zones(target, known.kind, zones)?;
     let matches = |candidate: &&Candidate| {
-        let mut tags = target.resource_tags.iter();
         let is_there = |zone: &ZoneName| candidate.zones.iter().any(|z| z == zone.as_str());
         (arns.is_empty() || arns.iter().any(|arn| is_named(arn, candidate)))
-            && tags.all(|(key, value)| candidate.tags.get(key) == Some(value))
+            && has_traits(target, candidate)
             && (wanted.is_empty() || wanted.iter().any(is_there))
-            && target.filters.iter().all(|filter| {
-                let found = texts(&candidate.described, &filter.path);
-                found.iter().any(|text| filter.values.contains(text))
-            })
     };
     let mut found: Vec<&Candidate> = all.iter().filter(matches).collect();
     match target.selection() {

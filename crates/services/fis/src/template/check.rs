@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_wire::frame::{Refusal, require};
+
 use crate::alarms::alarm_name;
 use crate::catalogue::{self, ACTIONS, Parameter, RESOURCE_TYPES, is_foreign, listed};
-use crate::refusal::{Refusal, require};
 use crate::template::record::{Action, Plan, Target};
 
 /// AWS's quotas.

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_wire::frame::TagMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use quorate_base::UnixMillis;
 use quorate_control::Record;
-
-use crate::tags::Tags;
 
 /// AWS's longest action. Its shortest is a minute; tests here may be quicker.
 const DURATION_MAX: Duration = Duration::from_secs(12 * 3_600);
@@ -18,7 +17,7 @@ const DURATION_MAX: Duration = Duration::from_secs(12 * 3_600);
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Template {
     pub(crate) plan: Plan,
-    pub(crate) tags: Tags,
+    pub(crate) tags: TagMap,
     pub(crate) created_at: UnixMillis,
     pub(crate) updated_at: UnixMillis,
     /// Tells a repeated request from another one with the same client token.
@@ -81,7 +80,7 @@ pub(crate) struct Target {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) resource_arns: Vec<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) resource_tags: Tags,
+    pub(crate) resource_tags: TagMap,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) filters: Vec<Filter>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -1,57 +1,61 @@
 //! The table from IAM's actions to their handlers.
 
 use crate::account::Account;
+use crate::api::model::Op;
 use crate::api::request::{Reply, Request};
 use crate::api::{entities, keys, policies, simulate};
 
 type Handler = fn(&Request<'_>, &mut Account) -> Reply;
 
-pub(super) fn handler(action: &str) -> Option<Handler> {
-    Some(match action {
-        "CreateUser" | "CreateGroup" | "CreateRole" | "CreatePolicy" => entities::create,
-        "GetUser" | "GetGroup" | "GetRole" | "GetPolicy" => entities::get,
-        "ListUsers" | "ListGroups" | "ListRoles" | "ListPolicies" => entities::list,
-        "DeleteUser" | "DeleteGroup" | "DeleteRole" | "DeletePolicy" => entities::delete,
-        "UpdateUser" | "UpdateGroup" => entities::rename,
-        "UpdateRole" | "UpdateRoleDescription" => entities::update_role,
-        "TagUser" | "TagRole" | "TagPolicy" => entities::tag,
-        "UntagUser" | "UntagRole" | "UntagPolicy" => entities::untag,
-        "ListUserTags" | "ListRoleTags" | "ListPolicyTags" => entities::list_tags,
-        "AddUserToGroup" | "RemoveUserFromGroup" => entities::change_membership,
-        "ListGroupsForUser" => entities::list_groups_of,
-        "UpdateAssumeRolePolicy" => policies::put_trust,
-        "PutUserPolicy" | "PutGroupPolicy" | "PutRolePolicy" => policies::put_inline,
-        "GetUserPolicy" | "GetGroupPolicy" | "GetRolePolicy" => policies::get_inline,
-        "DeleteUserPolicy" | "DeleteGroupPolicy" | "DeleteRolePolicy" => policies::delete_inline,
-        "ListUserPolicies" | "ListGroupPolicies" | "ListRolePolicies" => policies::list_inline,
-        "AttachUserPolicy" | "AttachGroupPolicy" | "AttachRolePolicy" => policies::attach,
-        "DetachUserPolicy" | "DetachGroupPolicy" | "DetachRolePolicy" => policies::detach,
-        "ListAttachedUserPolicies" | "ListAttachedGroupPolicies" | "ListAttachedRolePolicies" => {
-            policies::list_attached
+pub(super) fn handler(action: Op) -> Handler {
+    match action {
+        Op::CreateUser | Op::CreateGroup | Op::CreateRole | Op::CreatePolicy => entities::create,
+        Op::GetUser | Op::GetGroup | Op::GetRole | Op::GetPolicy => entities::get,
+        Op::ListUsers | Op::ListGroups | Op::ListRoles | Op::ListPolicies => entities::list,
+        Op::DeleteUser | Op::DeleteGroup | Op::DeleteRole | Op::DeletePolicy => entities::delete,
+        Op::UpdateUser | Op::UpdateGroup => entities::rename,
+        Op::UpdateRole | Op::UpdateRoleDescription => entities::update_role,
+        Op::TagUser | Op::TagRole | Op::TagPolicy => entities::tag,
+        Op::UntagUser | Op::UntagRole | Op::UntagPolicy => entities::untag,
+        Op::ListUserTags | Op::ListRoleTags | Op::ListPolicyTags => entities::list_tags,
+        Op::AddUserToGroup | Op::RemoveUserFromGroup => entities::change_membership,
+        Op::ListGroupsForUser => entities::list_groups_of,
+        Op::UpdateAssumeRolePolicy => policies::put_trust,
+        Op::PutUserPolicy | Op::PutGroupPolicy | Op::PutRolePolicy => policies::put_inline,
+        Op::GetUserPolicy | Op::GetGroupPolicy | Op::GetRolePolicy => policies::get_inline,
+        Op::DeleteUserPolicy | Op::DeleteGroupPolicy | Op::DeleteRolePolicy => {
+            policies::delete_inline
         }
-        "ListEntitiesForPolicy" => policies::list_holders,
-        "PutUserPermissionsBoundary" | "PutRolePermissionsBoundary" => policies::put_boundary,
-        "DeleteUserPermissionsBoundary" | "DeleteRolePermissionsBoundary" => {
+        Op::ListUserPolicies | Op::ListGroupPolicies | Op::ListRolePolicies => {
+            policies::list_inline
+        }
+        Op::AttachUserPolicy | Op::AttachGroupPolicy | Op::AttachRolePolicy => policies::attach,
+        Op::DetachUserPolicy | Op::DetachGroupPolicy | Op::DetachRolePolicy => policies::detach,
+        Op::ListAttachedUserPolicies
+        | Op::ListAttachedGroupPolicies
+        | Op::ListAttachedRolePolicies => policies::list_attached,
+        Op::ListEntitiesForPolicy => policies::list_holders,
+        Op::PutUserPermissionsBoundary | Op::PutRolePermissionsBoundary => policies::put_boundary,
+        Op::DeleteUserPermissionsBoundary | Op::DeleteRolePermissionsBoundary => {
             policies::delete_boundary
         }
-        "CreatePolicyVersion" => policies::create_version,
-        "GetPolicyVersion" => policies::get_version,
-        "ListPolicyVersions" => policies::list_versions,
-        "DeletePolicyVersion" => policies::delete_version,
-        "SetDefaultPolicyVersion" => policies::set_default_version,
-        "CreateAccessKey" => keys::create,
-        "ListAccessKeys" => keys::list,
-        "UpdateAccessKey" => keys::update,
-        "DeleteAccessKey" => keys::delete,
-        "ListMFADevices" | "ListVirtualMFADevices" | "ListSSHPublicKeys" => {
+        Op::CreatePolicyVersion => policies::create_version,
+        Op::GetPolicyVersion => policies::get_version,
+        Op::ListPolicyVersions => policies::list_versions,
+        Op::DeletePolicyVersion => policies::delete_version,
+        Op::SetDefaultPolicyVersion => policies::set_default_version,
+        Op::CreateAccessKey => keys::create,
+        Op::ListAccessKeys => keys::list,
+        Op::UpdateAccessKey => keys::update,
+        Op::DeleteAccessKey => keys::delete,
+        Op::ListMFADevices | Op::ListVirtualMFADevices | Op::ListSSHPublicKeys => {
             keys::list_other_credentials
         }
-        "ListSigningCertificates" | "ListServiceSpecificCredentials" => {
+        Op::ListSigningCertificates | Op::ListServiceSpecificCredentials => {
             keys::list_other_credentials
         }
-        "ListInstanceProfilesForRole" => keys::list_other_credentials,
-        "GetLoginProfile" | "DeleteLoginProfile" => keys::no_login_profile,
-        "SimulateCustomPolicy" | "SimulatePrincipalPolicy" => simulate::simulate,
-        _ => return None,
-    })
+        Op::ListInstanceProfilesForRole => keys::list_other_credentials,
+        Op::GetLoginProfile | Op::DeleteLoginProfile => keys::no_login_profile,
+        Op::SimulateCustomPolicy | Op::SimulatePrincipalPolicy => simulate::simulate,
+    }
 }

@@ -5,8 +5,10 @@ use quorate_policy::Kind as PolicyKind;
 use quorate_wire::xml::Element;
 
 use crate::account::Account;
+use crate::api::model::Op;
 use crate::api::policies::{MANAGED_SIZE_MAX, TRUST_SIZE_MAX};
 use crate::api::request::{Reply, Request, encoded};
+use crate::api::request::{read_policy, read_tags};
 use crate::error::{IamError, Result, require, within};
 use crate::model::{Entity, Kind};
 
@@ -77,18 +79,14 @@ fn page_of(
 }
 
 fn read_settings(request: &Request<'_>, entity: &mut Entity) -> Result<()> {
-    if let Some(text) = request.params.raw("Description") {
+    if let Some(text) = request.input.description.text() {
         require(
             text.chars().count() <= 1_000,
             "A description has at most 1000 characters.",
         )?;
         entity.description = Some(text.to_owned());
     }
-    if let Some(seconds) = request
-        .params
-        .integer("MaxSessionDuration")?
-        .filter(|_| request.action != "UpdateRoleDescription")
-    {
+    if let Some(seconds) = request.input.max_session_duration.cloned() {
         require(
             (3_600..=43_200).contains(&seconds),
             "MaxSessionDuration must be from 3600 to 43200.",
@@ -99,28 +97,32 @@ fn read_settings(request: &Request<'_>, entity: &mut Entity) -> Result<()> {
 }
 
 pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (kind, params) = (request.kind, &request.params);
+    let (kind, input) = (request.kind, request.input);
     let mut entity = Entity::new(
         kind,
         request.caller.account.as_str(),
-        params.text_or("Path", "/"),
+        input.path.non_empty().unwrap_or("/"),
         request.name()?,
     );
-    entity.tags = request.tags()?;
+    entity.tags = read_tags(&request.input.tags)?;
     read_settings(request, &mut entity)?;
-    if let (Kind::User | Kind::Role, Some(arn)) = (kind, params.text("PermissionsBoundary")) {
+    if let (Kind::User | Kind::Role, Some(arn)) = (kind, input.permissions_boundary.non_empty()) {
         entity.boundary = Some(account.by_arn(Kind::Policy, arn)?.arn());
     }
     match kind {
         Kind::Role => {
-            entity.trust = request.document(
-                "AssumeRolePolicyDocument",
+            entity.trust = read_policy(
+                &request.input.assume_role_policy_document,
                 PolicyKind::Trust,
                 TRUST_SIZE_MAX,
             )?
         }
         Kind::Policy => entity.add_version(
-            request.document("PolicyDocument", PolicyKind::Identity, MANAGED_SIZE_MAX)?,
+            read_policy(
+                &request.input.policy_document,
+                PolicyKind::Identity,
+                MANAGED_SIZE_MAX,
+            )?,
             true,
         ),
         Kind::User | Kind::Group => {}
@@ -159,12 +161,19 @@ fn is_attached(policy: &Entity, account: &Account) -> bool {
 }
 
 pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
-    let params = &request.params;
-    let (scope, only_attached) = (params.text_or("Scope", "All"), params.flag("OnlyAttached")?);
+    let input = request.input;
+    let (scope, only_attached) = (
+        input.scope.non_empty().unwrap_or("All"),
+        input.only_attached.is_true() || input.policy_usage_filter.non_empty().is_some(),
+    );
     page_of(request, account, request.kind, |it| {
-        it.path.starts_with(params.text_or("PathPrefix", "/"))
+        it.path
+            .starts_with(input.path_prefix.non_empty().unwrap_or("/"))
             && (scope == "All" || (scope == "AWS") == (it.account == "aws"))
-            && (!only_attached || is_attached(it, account))
+            && (!only_attached || {
+                let arn = it.arn();
+                account.all().any(|holder| request.is_holder(holder, &arn))
+            })
     })
 }
 
@@ -192,12 +201,20 @@ pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
 
 pub(super) fn renamed(request: &Request<'_>, entity: &Entity) -> Entity {
     let name = request
-        .params
-        .text_or(&format!("New{}", entity.kind.words().name), &entity.name)
+        .input
+        .new_user_name
+        .non_empty()
+        .or(request.input.new_group_name.non_empty())
+        .unwrap_or(&entity.name)
         .to_owned();
     Entity {
         name,
-        path: request.params.text_or("NewPath", &entity.path).to_owned(),
+        path: request
+            .input
+            .new_path
+            .non_empty()
+            .unwrap_or(&entity.path)
+            .to_owned(),
         ..entity.clone()
     }
 }
@@ -215,7 +232,7 @@ pub(super) fn update_role(request: &Request<'_>, account: &mut Account) -> Reply
 }
 
 pub(super) fn tag(request: &Request<'_>, account: &mut Account) -> Reply {
-    let tags = request.tags()?;
+    let tags = read_tags(&request.input.tags)?;
     request.edit(account, |entity| {
         entity
             .tags
@@ -226,7 +243,7 @@ pub(super) fn tag(request: &Request<'_>, account: &mut Account) -> Reply {
 }
 
 pub(super) fn untag(request: &Request<'_>, account: &mut Account) -> Reply {
-    let keys = request.params.leaves("TagKeys");
+    let keys = request.input.tag_keys.items();
     request.edit(account, |entity| {
         entity
             .tags
@@ -249,9 +266,9 @@ pub(super) fn list_tags(request: &Request<'_>, account: &mut Account) -> Reply {
 pub(super) fn change_membership(request: &Request<'_>, account: &mut Account) -> Reply {
     let group = request.entity(account)?.id.clone();
     let mut user = account
-        .get(Kind::User, request.params.required("UserName")?)?
+        .get(Kind::User, request.input.user_name.required_text()?)?
         .clone();
-    if request.action == "AddUserToGroup" {
+    if request.action == Op::AddUserToGroup {
         user.groups.insert(group);
     } else {
         user.groups.remove(&group);

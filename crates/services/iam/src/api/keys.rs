@@ -1,5 +1,6 @@
 //! Users' access keys, which are their only credentials.
 
+use quorate_wire::model::Operations;
 use quorate_wire::xml::Element;
 
 use crate::account::Account;
@@ -40,21 +41,23 @@ pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
 
 pub(super) fn update(request: &Request<'_>, account: &mut Account) -> Reply {
     let (id, status) = (
-        request.params.required("AccessKeyId")?,
-        request.params.required("Status")?,
+        request.input.access_key_id.required_text()?,
+        request.input.status.required_text()?,
     );
     require(
         ["Active", "Inactive"].contains(&status),
         "Status must be Active or Inactive.",
     )?;
     request.edit(account, |user| {
-        user.keys.get_mut(id).ok_or_else(|| missing(id))?.is_active = status == "Active";
+        let key = user.keys.get_mut(id).ok_or_else(|| missing(id))?;
+        key.is_active = status == "Active";
+        key.deactivations += u64::from(!key.is_active);
         Ok(())
     })
 }
 
 pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
-    let id = request.params.required("AccessKeyId")?;
+    let id = request.input.access_key_id.required_text()?;
     request.edit(account, |user| {
         user.keys.remove(id).map(drop).ok_or_else(|| missing(id))
     })
@@ -67,6 +70,7 @@ pub(super) fn list_other_credentials(request: &Request<'_>, account: &mut Accoun
     }
     let list = request
         .action
+        .name()
         .trim_start_matches("List")
         .trim_start_matches("Signing")
         .trim_end_matches("ForRole");

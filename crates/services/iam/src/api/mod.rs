@@ -3,11 +3,13 @@
 mod dispatch;
 mod entities;
 mod keys;
+mod model;
 mod policies;
 mod request;
 mod service;
 mod simulate;
 mod sts;
+mod sts_model;
 #[cfg(test)]
 mod tests;
 

@@ -5,6 +5,7 @@ use quorate_wire::xml::Element;
 
 use crate::account::{Account, check_name};
 use crate::api::request::{Reply, Request, encoded, size_of_policy};
+use crate::api::request::{read_policy, truncation};
 use crate::error::{IamError, Result, within};
 use crate::model::{Entity, Kind};
 
@@ -19,15 +20,23 @@ fn missing(name: &str) -> IamError {
 
 pub(super) fn put_trust(request: &Request<'_>, account: &mut Account) -> Reply {
     request.edit(account, |role| {
-        role.trust = request.document("PolicyDocument", PolicyKind::Trust, TRUST_SIZE_MAX)?;
+        role.trust = read_policy(
+            &request.input.policy_document,
+            PolicyKind::Trust,
+            TRUST_SIZE_MAX,
+        )?;
         Ok(())
     })
 }
 
 pub(super) fn put_inline(request: &Request<'_>, account: &mut Account) -> Reply {
-    let name = request.params.required("PolicyName")?;
+    let name = request.input.policy_name.required_text()?;
     check_name(name, 128)?;
-    let document = request.document("PolicyDocument", PolicyKind::Identity, INLINE_SIZE_MAX)?;
+    let document = read_policy(
+        &request.input.policy_document,
+        PolicyKind::Identity,
+        INLINE_SIZE_MAX,
+    )?;
     request.edit(account, |entity| {
         entity.inline.insert(name.to_owned(), document);
         within(
@@ -45,7 +54,7 @@ pub(super) fn put_inline(request: &Request<'_>, account: &mut Account) -> Reply 
 pub(super) fn get_inline(request: &Request<'_>, account: &mut Account) -> Reply {
     let (entity, name) = (
         request.entity(account)?,
-        request.params.required("PolicyName")?,
+        request.input.policy_name.required_text()?,
     );
     let document = entity.inline.get(name).ok_or_else(|| missing(name))?;
     Ok(vec![
@@ -56,7 +65,7 @@ pub(super) fn get_inline(request: &Request<'_>, account: &mut Account) -> Reply 
 }
 
 pub(super) fn delete_inline(request: &Request<'_>, account: &mut Account) -> Reply {
-    let name = request.params.required("PolicyName")?;
+    let name = request.input.policy_name.required_text()?;
     request.edit(account, |entity| {
         entity
             .inline
@@ -79,7 +88,7 @@ pub(super) fn list_inline(request: &Request<'_>, account: &mut Account) -> Reply
 
 pub(super) fn attach(request: &Request<'_>, account: &mut Account) -> Reply {
     let arn = account
-        .by_arn(Kind::Policy, request.params.required("PolicyArn")?)?
+        .by_arn(Kind::Policy, request.input.policy_arn.required_text()?)?
         .arn();
     request.edit(account, |entity| {
         entity.attached.insert(arn);
@@ -88,7 +97,7 @@ pub(super) fn attach(request: &Request<'_>, account: &mut Account) -> Reply {
 }
 
 pub(super) fn detach(request: &Request<'_>, account: &mut Account) -> Reply {
-    let arn = request.params.required("PolicyArn")?;
+    let arn = request.input.policy_arn.required_text()?;
     request.edit(account, |entity| {
         entity
             .attached
@@ -99,7 +108,10 @@ pub(super) fn detach(request: &Request<'_>, account: &mut Account) -> Reply {
 }
 
 pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Reply {
-    let prefix = format!(":policy{}", request.params.text_or("PathPrefix", "/"));
+    let prefix = format!(
+        ":policy{}",
+        request.input.path_prefix.non_empty().unwrap_or("/")
+    );
     let arns = request
         .entity(account)?
         .attached
@@ -113,40 +125,40 @@ pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Rep
     request.page("AttachedPolicies", arns.map(|arn| (arn, member(arn))))
 }
 
-/// Answers with one page.
+/// Without `MaxItems` it answers with one page.
 pub(super) fn list_holders(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (arn, params) = (request.entity(account)?.arn(), &request.params);
-    let holds = |it: &&Entity| {
-        (it.attached.contains(&arn) && params.admits("PolicyUsageFilter", "PermissionsPolicy"))
-            || (it.boundary.as_ref() == Some(&arn)
-                && params.admits("PolicyUsageFilter", "PermissionsBoundary"))
+    let (arn, input) = (request.entity(account)?.arn(), request.input);
+    let is_wanted = |it: &&Entity| {
+        request.is_holder(it, &arn)
+            && input.entity_filter.admits(it.kind.words().noun)
+            && it
+                .path
+                .starts_with(input.path_prefix.non_empty().unwrap_or("/"))
     };
+    let (page, marker) = request
+        .pager(u64::MAX)?
+        .cut(account.all().filter(is_wanted).map(|it| (it.arn(), it)));
     let list = |name, kind: Kind| {
         let words = kind.words();
-        let is_wanted = |it: &&Entity| {
-            it.kind == kind
-                && params.admits("EntityFilter", words.noun)
-                && it.path.starts_with(params.text_or("PathPrefix", "/"))
-        };
-        Element::list(name, account.all().filter(is_wanted).filter(holds), |it| {
+        Element::list(name, page.iter().filter(|it| it.kind == kind), |it| {
             Element::new("member")
                 .field(words.name, &it.name)
                 .field(words.id, &it.id)
         })
     };
-    Ok(vec![
+    let lists = [
         list("PolicyUsers", Kind::User),
         list("PolicyGroups", Kind::Group),
         list("PolicyRoles", Kind::Role),
-        Element::text("IsTruncated", false),
-    ])
+    ];
+    Ok(lists.into_iter().chain(truncation(marker)).collect())
 }
 
 pub(super) fn put_boundary(request: &Request<'_>, account: &mut Account) -> Reply {
     let arn = account
         .by_arn(
             Kind::Policy,
-            request.params.required("PermissionsBoundary")?,
+            request.input.permissions_boundary.required_text()?,
         )?
         .arn();
     account.put(Entity {
@@ -172,7 +184,7 @@ fn version(element: &'static str, policy: &Entity, number: u32) -> Element {
 }
 
 fn named_version(request: &Request<'_>, policy: &Entity) -> Result<u32> {
-    let id = request.params.required("VersionId")?;
+    let id = request.input.version_id.required_text()?;
     let found = policy
         .versions
         .keys()
@@ -183,9 +195,13 @@ fn named_version(request: &Request<'_>, policy: &Entity) -> Result<u32> {
 }
 
 pub(super) fn create_version(request: &Request<'_>, account: &mut Account) -> Reply {
-    let document = request.document("PolicyDocument", PolicyKind::Identity, MANAGED_SIZE_MAX)?;
+    let document = read_policy(
+        &request.input.policy_document,
+        PolicyKind::Identity,
+        MANAGED_SIZE_MAX,
+    )?;
     request.edit(account, |policy| {
-        policy.add_version(document, request.params.flag("SetAsDefault")?);
+        policy.add_version(document, request.input.set_as_default.is_true());
         within(policy.versions.len(), "VersionsPerPolicy", 5)
     })?;
     let policy = request.entity(account)?;

@@ -1,21 +1,18 @@
 //! One request, the entity that it names, and the parts of answers that handlers share.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::Response;
+use quorate_wire::frame::{Member, Pager, TagList, TagMap};
+use quorate_wire::model::Operations;
+use quorate_wire::tags::check_tag;
 
 use quorate_policy::{Kind as PolicyKind, Policy, Principal};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::query::{Form, Params, QueryError};
-use quorate_wire::query_response;
 use quorate_wire::service::Call;
 use quorate_wire::sigv4::session_token;
-use quorate_wire::tags::read_tags;
 use quorate_wire::xml::Element;
 
 use crate::account::Account;
+use crate::api::model::{Input, Op};
 use crate::directory::{AccessKey, Directory};
 use crate::error::{IamError, Result, require, within};
 use crate::model::{Entity, Kind};
@@ -23,56 +20,53 @@ use crate::model::{Entity, Kind};
 pub(super) type Reply = Result<Vec<Element>>;
 
 pub(super) struct Request<'a> {
-    pub(super) action: &'a str,
-    pub(super) params: Params<'a>,
+    pub(super) action: Op,
+    pub(super) input: &'a Input,
     pub(super) caller: Arc<AccessKey>,
     /// The kind of entity that the action is judged on.
     pub(super) kind: Kind,
 }
 
 impl<'a> Request<'a> {
-    /// With `is_for_tests`, an unknown key is an administrator's.
-    pub(super) fn read(
-        directory: &Directory,
-        is_for_tests: bool,
-        call: &Call,
-        form: &'a Form,
-    ) -> Result<Request<'a>> {
-        let params = form.root();
-        let action = params.text("Action").ok_or(QueryError::MissingAction)?;
-        let caller = match directory.find(
-            &call.access_key,
-            session_token(&call.target, &call.headers).as_deref(),
-        ) {
-            Err(_) if is_for_tests => AccessKey::unchecked(&call.access_key, &call.account),
-            found => found?,
-        };
+    pub(super) fn new(action: Op, input: &'a Input, caller: Arc<AccessKey>) -> Request<'a> {
+        let has = |member: &Member<String>| action.signature().has(member.name);
         let kind = match action {
-            _ if action.ends_with("ForUser") => Kind::User,
-            _ if action.contains("Group") => Kind::Group,
-            _ if action.contains("Role") => Kind::Role,
-            _ if action.contains("Polic") && !action.contains("User") => Kind::Policy,
+            Op::ListGroups => Kind::Group,
+            Op::ListRoles => Kind::Role,
+            Op::ListPolicies | Op::CreatePolicy => Kind::Policy,
+            _ if has(&input.group_name) => Kind::Group,
+            _ if has(&input.role_name) => Kind::Role,
+            _ if has(&input.policy_arn) && !has(&input.user_name) => Kind::Policy,
             _ => Kind::User,
         };
-        Ok(Request {
+        Request {
             action,
-            params,
+            input,
             caller,
             kind,
-        })
+        }
     }
 
     /// The name of the entity, or a policy's ARN. Some actions are about the caller if they name no user.
     pub(super) fn name(&self) -> Result<&str> {
-        let is_by_arn = self.kind == Kind::Policy && self.action != "CreatePolicy";
-        let given = self.params.required(if is_by_arn {
-            "PolicyArn"
-        } else {
-            self.kind.words().name
-        });
+        let member = match self.kind {
+            Kind::User => &self.input.user_name,
+            Kind::Group => &self.input.group_name,
+            Kind::Role => &self.input.role_name,
+            Kind::Policy if self.action == Op::CreatePolicy => &self.input.policy_name,
+            Kind::Policy => &self.input.policy_arn,
+        };
+        let given = member.required_text();
         match &self.caller.rights.principal {
             Principal::User(own)
-                if self.action == "GetUser" || self.action.contains("AccessKey") =>
+                if matches!(
+                    self.action,
+                    Op::GetUser
+                        | Op::CreateAccessKey
+                        | Op::ListAccessKeys
+                        | Op::UpdateAccessKey
+                        | Op::DeleteAccessKey
+                ) =>
             {
                 Ok(given.unwrap_or(own))
             }
@@ -108,59 +102,89 @@ impl<'a> Request<'a> {
         Ok(Vec::new())
     }
 
-    pub(super) fn tags(&self) -> Result<BTreeMap<String, String>> {
-        let tags = read_tags(&self.params)?;
-        let is_repeated = |at: usize| {
-            tags[..at]
-                .iter()
-                .any(|other| other.key.eq_ignore_ascii_case(&tags[at].key))
-        };
-        require(
-            !(0..tags.len()).any(is_repeated),
-            "Duplicate tag keys found. Please note that Tag keys are case insensitive.",
-        )?;
-        Ok(tags.into_iter().map(|tag| (tag.key, tag.value)).collect())
-    }
-
-    /// A policy that can be judged.
-    pub(super) fn document(
-        &self,
-        member: &str,
-        kind: PolicyKind,
-        size_max: usize,
-    ) -> Result<String> {
-        let text = self.params.required(member)?;
-        Policy::parse(text, kind)?;
-        within(size_of_policy(text), "PolicySize", size_max)?;
-        Ok(text.to_owned())
-    }
-
-    /// One page of a list. The marker is the key of the last item, so it outlives a deletion.
+    /// One page of a list.
     pub(super) fn page(
         &self,
         list: &'static str,
         items: impl IntoIterator<Item = (impl ToString, Element)>,
     ) -> Reply {
-        let size = self.params.integer("MaxItems")?.unwrap_or(100);
-        require(
-            (1..=1_000).contains(&size),
-            "MaxItems must be from 1 to 1000.",
-        )?;
-        let all = BTreeMap::from_iter(items.into_iter().map(|(key, item)| (key.to_string(), item)));
-        let mut rest = all
+        let (page, marker) = self
+            .pager(100)?
+            .cut(items.into_iter().map(|(key, item)| (key.to_string(), item)));
+        Ok([Element::list(list, page, |item| item)]
             .into_iter()
-            .filter(|(key, _)| Some(key.as_str()) > self.params.text("Marker"));
-        let page = Vec::from_iter(rest.by_ref().take(size as usize));
-        let marker = rest
-            .next()
-            .and(page.last())
-            .map(|(key, _)| Element::text("Marker", key));
-        let head = [
-            Element::list(list, page, |(_, item)| item),
-            Element::text("IsTruncated", marker.is_some()),
-        ];
-        Ok(head.into_iter().chain(marker).collect())
+            .chain(truncation(marker))
+            .collect())
     }
+
+    pub(super) fn pager(&self, usual_size: u64) -> Result<Pager> {
+        Ok(Pager::new(
+            self.input
+                .max_items
+                .within(1..=1_000)?
+                .unwrap_or(usual_size),
+            &self.input.marker,
+        )?)
+    }
+
+    /// Whether an entity holds a policy in a way that `PolicyUsageFilter` admits.
+    pub(super) fn is_holder(&self, entity: &Entity, policy_arn: &str) -> bool {
+        let usage = &self.input.policy_usage_filter;
+        (usage.admits("PermissionsPolicy") && entity.attached.contains(policy_arn))
+            || (usage.admits("PermissionsBoundary")
+                && entity.boundary.as_deref() == Some(policy_arn))
+    }
+}
+
+pub(super) fn truncation(marker: Option<String>) -> impl Iterator<Item = Element> {
+    [Element::text("IsTruncated", marker.is_some())]
+        .into_iter()
+        .chain(marker.map(|marker| Element::text("Marker", marker)))
+}
+
+/// With `is_for_tests`, an unknown key is an administrator's.
+pub(super) fn caller_of(
+    directory: &Directory,
+    is_for_tests: bool,
+    call: &Call,
+) -> Result<Arc<AccessKey>> {
+    match directory.find(
+        &call.access_key,
+        session_token(&call.target, &call.headers).as_deref(),
+    ) {
+        Err(_) if is_for_tests => Ok(AccessKey::unchecked(&call.access_key, &call.account)),
+        found => found,
+    }
+}
+
+/// Unlike those of other services, the keys of these tags do not differ by case.
+pub(super) fn read_tags(member: &Member<TagList>) -> Result<TagMap> {
+    let mut tags = TagMap::new();
+    for (key, value) in member.get().into_iter().flat_map(|list| &list.0) {
+        check_tag(key, value)?;
+        require(
+            !key.is_empty() && tags.len() < 50,
+            "A resource has at most 50 tags, and each has a key.",
+        )?;
+        require(
+            !tags.keys().any(|other| other.eq_ignore_ascii_case(key)),
+            "Duplicate tag keys found. Please note that Tag keys are case insensitive.",
+        )?;
+        tags.insert(key.clone(), value.clone());
+    }
+    Ok(tags)
+}
+
+/// A policy that can be evaluated.
+pub(super) fn read_policy(
+    member: &Member<String>,
+    kind: PolicyKind,
+    size_max: usize,
+) -> Result<String> {
+    let text = member.required_text()?;
+    Policy::parse(text, kind)?;
+    within(size_of_policy(text), "PolicySize", size_max)?;
+    Ok(text.to_owned())
 }
 
 /// IAM does not count white space.
@@ -171,18 +195,4 @@ pub(super) fn size_of_policy(text: &str) -> usize {
 /// IAM answers with documents in URL encoding.
 pub(super) fn encoded(document: &str) -> String {
     String::from_iter(form_urlencoded::byte_serialize(document.as_bytes())).replace('+', "%20")
-}
-
-pub(super) fn failure(
-    namespace: &'static str,
-    request_id: &str,
-    error: &FrontDoorError,
-) -> Response<Bytes> {
-    query_response::failure(
-        error.status,
-        error.code,
-        &error.message,
-        namespace,
-        request_id,
-    )
 }

@@ -2,27 +2,25 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::Response;
+use quorate_wire::access::keys;
+use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::model::Operations;
 
-use quorate_wire::access::{Depth, Need, Needs, Operation, is_among};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::query::Form;
-use quorate_wire::query_response::success;
-use quorate_wire::query_service::query_operation;
-use quorate_wire::service::{Answer, Call, Service, Side};
+use quorate_wire::access::Need;
+use quorate_wire::service::Side;
 
 use crate::account::Account;
 use crate::api::dispatch::handler;
 use crate::api::entities::renamed;
-use crate::api::request::{Request, failure};
+use crate::api::model::{Input, Op};
+use crate::api::request::Request;
+use crate::api::request::{caller_of, read_tags};
 use crate::directory::Directory;
+use crate::error::CODES;
 use crate::error::{IamError, Result};
 use crate::model::{Entity, Kind};
 
 const NAMESPACE: &str = "https://iam.amazonaws.com/doc/2010-05-08/";
-const WITHOUT_RESOURCE: &str =
-    "ListUsers ListGroups ListRoles ListPolicies ListVirtualMFADevices SimulateCustomPolicy";
 
 /// IAM, which is the same in every region.
 pub struct IamService {
@@ -35,11 +33,115 @@ pub struct IamService {
 }
 
 impl IamService {
-    async fn answer(&self, call: &Call) -> Result<Response<Bytes>> {
-        let form = Form::of_request(&call.target, &call.body)?;
-        let request = Request::read(&self.directory, self.is_for_tests, call, &form)?;
-        let handler = handler(request.action)
-            .ok_or_else(|| IamError::NotOffered("ServiceNotOffered", request.action.to_owned()))?;
+    fn read<'a>(&self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>> {
+        Ok(Request::new(
+            parsed.operation,
+            &parsed.input,
+            caller_of(&self.directory, self.is_for_tests, parsed.call)?,
+        ))
+    }
+}
+
+fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
+    let (action, input) = (request.action, request.input);
+    let on = |resource: &str| Need::new(format!("iam:{}", action.name()), resource);
+    let on_entity = |it: &Entity| {
+        on(&it.arn())
+            .resource_tags(&it.tags)
+            .tags(keys::iam::ResourceTag, &it.tags)
+    };
+    match action {
+        Op::ListUsers
+        | Op::ListGroups
+        | Op::ListRoles
+        | Op::ListPolicies
+        | Op::ListVirtualMFADevices
+        | Op::SimulateCustomPolicy => return Ok(vec![on("*")]),
+        Op::SimulatePrincipalPolicy => {
+            let arn = input.policy_source_arn.non_empty().unwrap_or("*");
+            return Ok(vec![
+                account
+                    .all()
+                    .find(|it| it.arn() == arn)
+                    .map_or_else(|| on(arn), on_entity),
+            ]);
+        }
+        _ => {}
+    }
+    let creates = matches!(
+        action,
+        Op::CreateUser | Op::CreateGroup | Op::CreateRole | Op::CreatePolicy
+    );
+    let (name, found) = (
+        request.name().unwrap_or("*"),
+        request.entity(account).ok().filter(|_| !creates),
+    );
+    let mut need = match found {
+        Some(entity) => on_entity(entity),
+        None if request.kind == Kind::Policy && !creates => on(name),
+        None => on(&Entity::new(
+            request.kind,
+            request.caller.account.as_str(),
+            input.path.non_empty().unwrap_or("/"),
+            name,
+        )
+        .arn()),
+    };
+    let sets_boundary = action.signature().has(input.permissions_boundary.name);
+    let boundary = if sets_boundary {
+        input.permissions_boundary.non_empty()
+    } else {
+        found.and_then(|it| it.boundary.as_deref())
+    };
+    need = need.key(keys::iam::PermissionsBoundary, boundary);
+    need = need
+        .key(
+            keys::iam::PolicyARN,
+            input
+                .policy_arn
+                .non_empty()
+                .filter(|_| request.kind != Kind::Policy),
+        )
+        .key(keys::aws::TagKeys, input.tag_keys.items())
+        .request_tags(read_tags(&request.input.tags)?);
+    let mut needs = vec![need.clone()];
+    if creates && !read_tags(&request.input.tags)?.is_empty() {
+        needs.push(need.for_action(format!("iam:Tag{}", request.kind.words().noun)));
+    }
+    if let (Op::UpdateUser | Op::UpdateGroup, Some(entity)) = (action, found) {
+        need.resource = renamed(request, entity).arn();
+        needs.push(need);
+    }
+    Ok(needs)
+}
+
+impl Api for IamService {
+    const SIGNING_NAME: &'static str = "iam";
+    const FORMAT: Format = Format::Query(NAMESPACE);
+    const CODES: Codes = CODES;
+    type Op = Op;
+    type Input = Input;
+
+    /// Entities from before IAM was forwarded, and those of `quorate keys`, stay within reach.
+    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+        let entity = || self.read(parsed)?.own_entity(&*self.directory.account()?);
+        if self.is_preferred || entity().is_ok() {
+            Side::Here
+        } else {
+            Side::There
+        }
+    }
+
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        let request = self.read(parsed)?;
+        Ok(self
+            .directory
+            .change(|account| needs(&request, account))
+            .await?)
+    }
+
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        let request = self.read(parsed)?;
         // As at AWS without MFA. Otherwise a temporary key could make itself a lasting one.
         if !self.is_for_tests
             && request
@@ -48,120 +150,15 @@ impl IamService {
                 .as_ref()
                 .is_some_and(|session| session.name.is_none())
         {
-            return Err(IamError::Denied(
-                "Keys from GetSessionToken cannot call IAM.".into(),
-            ));
+            return Err(
+                IamError::Denied("Keys from GetSessionToken cannot call IAM.".into()).into(),
+            );
         }
-        let result = self
-            .directory
-            .change(|account| handler(&request, account))
-            .await?;
-        Ok(success(request.action, NAMESPACE, result, &call.request_id))
-    }
-
-    /// Entities from before IAM was forwarded, and those of `quorate keys`, stay within reach.
-    fn is_here(&self, call: &Call) -> Result<bool> {
-        let form = Form::of_request(&call.target, &call.body)?;
-        let request = Request::read(&self.directory, self.is_for_tests, call, &form)?;
-        Ok(handler(request.action).is_some()
-            && (self.is_preferred || request.own_entity(&*self.directory.account()?).is_ok()))
-    }
-
-    async fn needs_of(&self, call: &Call) -> Result<Vec<Need>> {
-        let form = Form::of_request(&call.target, &call.body)?;
-        let request = Request::read(&self.directory, self.is_for_tests, call, &form)?;
-        self.directory
-            .change(|account| needs(&request, account))
-            .await
-    }
-}
-
-fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
-    let (action, params) = (request.action, &request.params);
-    let on = |resource: &str| Need::new(format!("iam:{action}"), resource);
-    match action {
-        _ if handler(action).is_none() => return Ok(Vec::new()),
-        _ if is_among(action, WITHOUT_RESOURCE) => return Ok(vec![on("*")]),
-        "SimulatePrincipalPolicy" => return Ok(vec![on(params.text_or("PolicySourceArn", "*"))]),
-        _ => {}
-    }
-    // A member becomes a condition key only in the actions that act on it.
-    let creates = action.strip_prefix("Create") == Some(request.kind.words().noun);
-    let (name, found) = (
-        request.name().unwrap_or("*"),
-        request.entity(account).ok().filter(|_| !creates),
-    );
-    let mut need = match found {
-        Some(entity) => on(&entity.arn())
-            .resource_tags(&entity.tags)
-            .tags("iam:ResourceTag", &entity.tags),
-        None if request.kind == Kind::Policy && !creates => on(name),
-        None => on(&Entity::new(
-            request.kind,
-            request.caller.account.as_str(),
-            params.text("Path").filter(|_| creates).unwrap_or("/"),
-            name,
-        )
-        .arn()),
-    };
-    let sets_boundary = is_among(
-        action,
-        "CreateUser CreateRole PutUserPermissionsBoundary PutRolePermissionsBoundary",
-    );
-    let boundary = if sets_boundary {
-        params.text("PermissionsBoundary")
-    } else {
-        found.and_then(|it| it.boundary.as_deref())
-    };
-    need = need.key("iam:PermissionsBoundary", boundary);
-    if action.starts_with("Attach") || action.starts_with("Detach") {
-        need = need.key("iam:PolicyARN", params.text("PolicyArn"));
-    } else if action.starts_with("Untag") {
-        need = need.key("aws:TagKeys", params.leaves("TagKeys"));
-    } else if creates || action.starts_with("Tag") {
-        need = need.request_tags(request.tags()?);
-    }
-    let mut needs = vec![need.clone()];
-    if creates && !request.tags()?.is_empty() {
-        needs.push(need.for_action(format!("iam:Tag{}", request.kind.words().noun)));
-    }
-    if let ("UpdateUser" | "UpdateGroup", Some(entity)) = (action, found) {
-        need.resource = renamed(request, entity).arn();
-        needs.push(need);
-    }
-    Ok(needs)
-}
-
-impl Service for IamService {
-    fn signing_name(&self) -> &'static str {
-        "iam"
-    }
-
-    fn side(&self, call: &Call) -> Side {
-        if self.is_here(call).unwrap_or(self.is_preferred) {
-            Side::Here
-        } else {
-            Side::There
-        }
-    }
-
-    fn operation(&self, call: &Call) -> Option<Operation> {
-        query_operation(call)
-    }
-
-    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
-        Box::pin(async { Ok(self.needs_of(call).await?) })
-    }
-
-    fn call(&self, call: Call) -> Answer<'_> {
-        Box::pin(async move {
-            self.answer(&call)
-                .await
-                .unwrap_or_else(|error| self.refuse(&call.request_id, &error.into()))
-        })
-    }
-
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        failure(NAMESPACE, request_id, error)
+        let handler = handler(request.action);
+        Ok(Output::Xml(
+            self.directory
+                .change(|account| handler(&request, account))
+                .await?,
+        ))
     }
 }

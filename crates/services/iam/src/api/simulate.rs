@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use quorate_base::UnixMillis;
 use quorate_policy::{Circumstances, Kind as PolicyKind, Named, Need, Policy, Principal, Rights};
-use quorate_wire::query::Params;
+use quorate_wire::frame::Refusal;
 use quorate_wire::xml::Element;
 
 use crate::account::Account;
+use crate::api::model::{Input, Op};
 use crate::api::request::{Reply, Request};
 use crate::error::{IamError, Result, require};
 use crate::model::{Entity, Kind};
@@ -15,8 +16,7 @@ use crate::model::{Entity, Kind};
 /// Of the number of decisions, times the bytes that each one is about.
 const WORK_MAX: usize = 256 << 10;
 
-fn given(request: &Request<'_>, member: &str, kind: PolicyKind) -> Result<Vec<Named>> {
-    let documents = request.params.leaves(member);
+fn given(member: &str, documents: &[String], kind: PolicyKind) -> Result<Vec<Named>> {
     require(
         documents.concat().len() <= 65_536,
         "The policies of a simulation have at most 64 KiB.",
@@ -34,8 +34,15 @@ fn given(request: &Request<'_>, member: &str, kind: PolicyKind) -> Result<Vec<Na
 }
 
 fn rights(request: &Request<'_>, account: &Account) -> Result<Rights> {
-    let mut rights = if request.action == "SimulatePrincipalPolicy" {
-        let arn = request.params.required("PolicySourceArn")?;
+    let input = request.input;
+    require(
+        input
+            .resource_owner
+            .admits(&format!("arn:aws:iam::{}:root", request.caller.account)),
+        "ResourceOwner must be this account: there are no others.",
+    )?;
+    let mut rights = if request.action == Op::SimulatePrincipalPolicy {
+        let arn = request.input.policy_source_arn.required_text()?;
         let found = account
             .all()
             .find(|it| it.kind != Kind::Policy && it.arn() == arn);
@@ -48,40 +55,55 @@ fn rights(request: &Request<'_>, account: &Account) -> Result<Rights> {
             "simulated",
         ))
     };
-    rights
-        .policies
-        .extend(given(request, "PolicyInputList", PolicyKind::Identity)?);
+    rights.policies.extend(given(
+        input.policy_input_list.name,
+        input.policy_input_list.items(),
+        PolicyKind::Identity,
+    )?);
     rights.boundary = given(
-        request,
-        "PermissionsBoundaryPolicyInputList",
+        input.permissions_boundary_policy_input_list.name,
+        input.permissions_boundary_policy_input_list.items(),
         PolicyKind::Identity,
     )?
     .pop()
     .or(rights.boundary);
     rights.arn = request
-        .params
-        .text("CallerArn")
+        .input
+        .caller_arn
+        .non_empty()
         .map_or(rights.arn, str::to_owned);
     Ok(rights)
 }
 
 pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (params, mut rights) = (&request.params, rights(request, account)?);
+    let (input, mut rights) = (request.input, rights(request, account)?);
     let mut need = Need::new("", "").under(
-        given(request, "ResourcePolicy", PolicyKind::Resource)?
-            .pop()
-            .map(|(_, policy)| policy),
+        given(
+            input.resource_policy.name,
+            input
+                .resource_policy
+                .cloned()
+                .filter(|text| !text.is_empty())
+                .as_slice(),
+            PolicyKind::Resource,
+        )?
+        .pop()
+        .map(|(_, policy)| policy),
     );
     let mut circumstances = Circumstances {
         now_s: UnixMillis::now().seconds(),
         ..Circumstances::default()
     };
-    for entry in params.structures("ContextEntries", "member") {
-        let (name, values) = (
-            entry.required("ContextKeyName")?,
-            entry.leaves("ContextKeyValues"),
-        );
-        let first = values.first().copied().unwrap_or_default();
+    for entry in input.context_entries.items() {
+        let name = entry["ContextKeyName"]
+            .as_str()
+            .ok_or(Refusal::Missing("ContextKeyName"))?;
+        let values = entry["ContextKeyValues"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(serde_json::Value::as_str);
+        let first = values.clone().next().unwrap_or_default();
         let invalid = || IamError::Invalid(format!("The value of {name} cannot be read."));
         match name.to_ascii_lowercase().as_str() {
             "aws:currenttime" => {
@@ -98,18 +120,22 @@ pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
             "aws:useragent" => circumstances.user_agent = Some(first),
             "aws:userid" => rights.id = first.to_owned(),
             "aws:username" => rights.principal = Principal::User(first.to_owned()),
-            _ => need = need.key(name, values),
+            _ => need
+                .keys
+                .extend(values.map(|value| (name.to_owned().into(), value.to_owned()))),
         }
     }
-    rights.keys.extend(need.keys.clone());
-    let (actions, mut resources) = (
-        params.list("ActionNames", "member"),
-        params.list("ResourceArns", "member"),
+    rights.keys.extend(
+        need.keys
+            .iter()
+            .map(|(name, value)| (name.to_string(), value.clone())),
     );
+    let [actions, mut resources] = [&input.action_names, &input.resource_arns]
+        .map(|list| Vec::from_iter(list.items().iter().map(String::as_str)));
     if resources.is_empty() {
         resources.push("*");
     }
-    check_size(params, &actions, &resources)?;
+    check_size(input, &actions, &resources)?;
     let mut results = Vec::new();
     for (action, resource) in actions
         .iter()
@@ -130,7 +156,7 @@ pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
     request.page("EvaluationResults", results)
 }
 
-fn check_size(params: &Params<'_>, actions: &[&str], resources: &[&str]) -> Result<()> {
+fn check_size(input: &Input, actions: &[&str], resources: &[&str]) -> Result<()> {
     let longest = actions
         .iter()
         .chain(resources)
@@ -139,17 +165,27 @@ fn check_size(params: &Params<'_>, actions: &[&str], resources: &[&str]) -> Resu
         .unwrap_or(0);
     let work = actions.len()
         * resources.len()
-        * (64 + longest + params.leaves("ContextEntries").concat().len());
+        * (64
+            + longest
+            + quorate_wire::client::texts(
+                &serde_json::json!(input.context_entries.items()),
+                "ContextKeyValues",
+            )
+            .iter()
+            .map(|value| value.len() + 1)
+            .sum::<usize>());
     require(
         (1..=WORK_MAX).contains(&work),
         "A simulation needs an action, and has room for about 1000 pairs of action and resource.",
     )?;
     let documents = [
-        "PolicyInputList",
-        "PermissionsBoundaryPolicyInputList",
-        "ResourcePolicy",
-    ]
-    .map(|member| params.leaves(member).concat());
+        input.policy_input_list.items().concat(),
+        input
+            .permissions_boundary_policy_input_list
+            .items()
+            .concat(),
+        input.resource_policy.cloned().unwrap_or_default(),
+    ];
     require(
         work * documents.concat().len() <= WORK_MAX << 10,
         "Ask for fewer decisions with policies of this size.",

@@ -2,20 +2,22 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::Response;
+use quorate_wire::access::keys;
+use quorate_wire::error::bad;
+use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::model::Operations;
 
-use quorate_wire::access::{Depth, Effect, Need, Needs, Operation, Policy, PolicyKind};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::query::Form;
-use quorate_wire::query_response::success;
-use quorate_wire::query_service::query_operation;
-use quorate_wire::service::{Answer, Call, Service, Side};
+use quorate_wire::access::{Need, Policy, PolicyKind};
+use quorate_wire::service::Side;
 use quorate_wire::xml::Element;
 
+use super::sts_model::{Input, Op};
+use crate::AccessKey;
 use crate::account::{Account, check_name};
-use crate::api::request::{Reply, Request, failure};
+use crate::api::request::Reply;
+use crate::api::request::{caller_of, read_policy, read_tags};
 use crate::directory::Directory;
+use crate::error::CODES;
 use crate::error::{IamError, Result, require};
 use crate::model::{Entity, Kind, generate_key};
 use crate::session::{Session, TOKEN_BYTES_MAX};
@@ -31,30 +33,39 @@ pub struct StsService {
     pub is_for_tests: bool,
 }
 
+struct Request<'a> {
+    action: Op,
+    input: &'a Input,
+    caller: Arc<AccessKey>,
+}
+
 impl StsService {
     fn with_request<T>(
         &self,
-        call: &Call,
+        parsed: &Parsed<'_, Self>,
         work: impl FnOnce(&Request<'_>, &Account) -> Result<T>,
     ) -> Result<T> {
-        let form = Form::of_request(&call.target, &call.body)?;
+        let caller = caller_of(&self.directory, self.is_for_tests, parsed.call)?;
         work(
-            &Request::read(&self.directory, self.is_for_tests, call, &form)?,
+            &Request {
+                action: parsed.operation,
+                input: &parsed.input,
+                caller,
+            },
             &*self.directory.account()?,
         )
     }
 
-    fn perform(&self, request: &Request<'_>, account: &Account) -> Reply {
+    fn dispatch(&self, request: &Request<'_>, account: &Account) -> Reply {
         let caller = &request.caller.rights;
         match request.action {
-            "GetCallerIdentity" => Ok(vec![
+            Op::GetCallerIdentity => Ok(vec![
                 Element::text("Arn", &caller.arn),
                 Element::text("UserId", &caller.id),
                 Element::text("Account", &caller.account),
             ]),
-            "GetSessionToken" => self.session_token(request),
-            "AssumeRole" => assume_role(request, account),
-            other => Err(IamError::NotOffered("InvalidAction", other.to_owned())),
+            Op::GetSessionToken => self.session_token(request),
+            Op::AssumeRole => assume_role(request, account),
         }
     }
 
@@ -66,7 +77,7 @@ impl StsService {
             ));
         }
         require(
-            self.is_for_tests || request.params.text("SerialNumber").is_none(),
+            self.is_for_tests || request.input.serial_number.non_empty().is_none(),
             "Quorate has no MFA devices.",
         )?;
         let seconds = duration(request, 12 * HOUR_S, 36 * HOUR_S)?;
@@ -89,8 +100,9 @@ impl StsService {
 
 fn duration(request: &Request<'_>, usual: u64, max: u64) -> Result<u64> {
     let seconds = request
-        .params
-        .integer("DurationSeconds")?
+        .input
+        .duration_seconds
+        .cloned()
         .map_or(usual, i64::cast_unsigned);
     require(
         (900..=max).contains(&seconds),
@@ -114,7 +126,7 @@ fn credentials(session: &Session, secret: &str) -> Result<Element> {
 fn role<'a>(request: &Request<'_>, account: &'a Account) -> Result<&'a Entity> {
     let (caller, arn) = (
         &request.caller.rights.arn,
-        request.params.text_or("RoleArn", "*"),
+        request.input.role_arn.non_empty().unwrap_or("*"),
     );
     account.by_arn(Kind::Role, arn).map_err(|_| {
         IamError::Denied(format!(
@@ -124,14 +136,14 @@ fn role<'a>(request: &Request<'_>, account: &'a Account) -> Result<&'a Entity> {
 }
 
 fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
-    let params = &request.params;
+    let input = request.input;
     let before = request
         .caller
         .session
         .as_ref()
         .filter(|session| session.name.is_some());
-    let name = params.required("RoleSessionName")?;
-    for name in params.text("SourceIdentity").into_iter().chain([name]) {
+    let name = input.role_session_name.required_text()?;
+    for name in input.source_identity.non_empty().into_iter().chain([name]) {
         check_name(name, 64)?;
         require(
             name.len() >= 2,
@@ -139,27 +151,30 @@ fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
         )?;
     }
     require(
-        params.text("SerialNumber").is_none(),
+        input.serial_number.non_empty().is_none(),
         "Quorate has no MFA devices.",
     )?;
     let mut session = Session {
         name: Some(name.to_owned()),
-        policy: params
-            .raw("Policy")
-            .map(|_| request.document("Policy", PolicyKind::Identity, 2_048))
+        policy: input
+            .policy
+            .text()
+            .map(|_| read_policy(&request.input.policy, PolicyKind::Identity, 2_048))
             .transpose()?,
-        arns: params
-            .leaves("PolicyArns")
-            .into_iter()
-            .map(str::to_owned)
+        arns: input
+            .policy_arns
+            .items()
+            .iter()
+            .map(|policy| quorate_wire::client::text(policy, "arn"))
             .collect(),
-        tags: request.tags()?,
-        transitive: params
-            .leaves("TransitiveTagKeys")
-            .into_iter()
-            .map(str::to_ascii_lowercase)
+        tags: read_tags(&request.input.tags)?,
+        transitive: input
+            .transitive_tag_keys
+            .items()
+            .iter()
+            .map(|key| key.to_ascii_lowercase())
             .collect(),
-        source: params.text("SourceIdentity").map(str::to_owned),
+        source: input.source_identity.non_empty().map(str::to_owned),
         ..Session::begin(
             &role.name,
             duration(
@@ -217,11 +232,13 @@ fn assume_role(request: &Request<'_>, account: &Account) -> Reply {
 
 fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     match request.action {
-        "GetCallerIdentity" | "GetSessionToken" => {
-            return Ok(vec![Need::new(format!("sts:{}", request.action), "*")]);
+        Op::GetCallerIdentity | Op::GetSessionToken => {
+            return Ok(vec![Need::new(
+                format!("sts:{}", request.action.name()),
+                "*",
+            )]);
         }
-        "AssumeRole" => {}
-        _ => return Ok(Vec::new()),
+        Op::AssumeRole => {}
     }
     let role = role(request, account)?;
     let session = session_of(request, role)?;
@@ -231,14 +248,14 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
             PolicyKind::Trust,
         ))))
         .resource_tags(&role.tags)
-        .tags("iam:ResourceTag", &role.tags)
+        .tags(keys::iam::ResourceTag, &role.tags)
         .request_tags(&session.tags)
-        .key("sts:ExternalId", request.params.text("ExternalId"))
-        .key("sts:RoleSessionName", &session.name)
-        .key("sts:SourceIdentity", &session.source)
+        .key(keys::sts::ExternalId, request.input.external_id.non_empty())
+        .key(keys::sts::RoleSessionName, &session.name)
+        .key(keys::sts::SourceIdentity, &session.source)
         .key(
-            "sts:TransitiveTagKeys",
-            request.params.leaves("TransitiveTagKeys"),
+            keys::sts::TransitiveTagKeys,
+            request.input.transitive_tag_keys.items(),
         );
     let tagging = (!session.tags.is_empty()).then(|| need.for_action("sts:TagSession"));
     let naming = session
@@ -247,50 +264,34 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     Ok([need].into_iter().chain(tagging).chain(naming).collect())
 }
 
-impl Service for StsService {
-    fn signing_name(&self) -> &'static str {
-        "sts"
-    }
+impl Api for StsService {
+    const SIGNING_NAME: &'static str = "sts";
+    const FORMAT: Format = Format::Query(NAMESPACE);
+    const CODES: Codes = Codes {
+        not_offered: bad("InvalidAction"),
+        ..CODES
+    };
+    type Op = Op;
+    type Input = Input;
 
-    fn side(&self, call: &Call) -> Side {
-        let side = self.with_request(call, |request, account| {
-            Ok(match request.action {
-                "GetCallerIdentity" | "GetSessionToken" => Side::Here,
-                "AssumeRole" if role(request, account).is_ok() => Side::Here,
-                _ => Side::There,
-            })
+    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+        let is_foreign = self.with_request(parsed, |request, account| {
+            Ok(request.action == Op::AssumeRole && role(request, account).is_err())
         });
-        side.unwrap_or(Side::Here)
-    }
-
-    fn operation(&self, call: &Call) -> Option<Operation> {
-        let mut operation = query_operation(call)?;
-        if operation.name == "GetSessionToken" {
-            operation.effect = Effect::Change;
+        if matches!(is_foreign, Ok(true)) {
+            Side::There
+        } else {
+            Side::Here
         }
-        Some(operation)
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
-        Box::pin(async { Ok(self.with_request(call, needs)?) })
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        Ok(self.with_request(parsed, needs)?)
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
-        let id = &call.request_id;
-        let answer = self.with_request(&call, |request, account| {
-            Ok(success(
-                request.action,
-                NAMESPACE,
-                self.perform(request, account)?,
-                id,
-            ))
-        });
-        Box::pin(std::future::ready(
-            answer.unwrap_or_else(|error| self.refuse(id, &error.into())),
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        Ok(Output::Xml(
+            self.with_request(parsed, |request, account| self.dispatch(request, account))?,
         ))
-    }
-
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        failure(NAMESPACE, request_id, error)
     }
 }

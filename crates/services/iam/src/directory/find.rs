@@ -23,6 +23,8 @@ pub struct AccessKey {
     pub secret: Secret,
     /// The account that owns the key.
     pub account: AccountId,
+    /// How often the key, or the key that issued it, was deactivated. A console session ends when this changes.
+    pub deactivations: u64,
     pub(crate) rights: Rights,
     pub(crate) session: Option<Session>,
 }
@@ -34,6 +36,7 @@ impl AccessKey {
         Arc::new(AccessKey {
             id: id.to_owned(),
             secret: Secret::new(""),
+            deactivations: 0,
             account: account.clone(),
             rights: Rights::root(account.as_str()),
             session: None,
@@ -177,6 +180,11 @@ impl State {
             .filter(|user| user.keys[key].is_active)
     }
 
+    fn deactivations(&self, key: &str) -> u64 {
+        self.user(key)
+            .map_or(0, |user| user.keys[key].deactivations)
+    }
+
     fn lasting(&self, id: &str) -> Option<AccessKey> {
         let (secret, rights) = match self.administrator(id) {
             Some(record) => (&record.secret, Rights::root(record.account.as_str())),
@@ -187,6 +195,7 @@ impl State {
         Some(AccessKey {
             id: id.to_owned(),
             secret: Secret::new(secret.clone()),
+            deactivations: self.deactivations(id),
             account: rights.account.parse().ok()?,
             rights,
             session: None,
@@ -218,6 +227,7 @@ impl State {
         Some(AccessKey {
             id: id.to_owned(),
             secret: Secret::new(secret),
+            deactivations: self.deactivations(&session.issuer),
             account: rights.account.parse().ok()?,
             rights,
             session: Some(session),

@@ -1,11 +1,13 @@
 //! A call of one of Quorate's own services.
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use http::header::USER_AGENT;
 use http::{HeaderMap, Response, StatusCode};
+use quorate_wire::access::{Demand, Owners, unavailable};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{Boxed, RegionName, UnixMillis};
@@ -22,6 +24,8 @@ use crate::directory::{AccessKey, Directory};
 /// Of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
 const JUDGED_BYTES_MAX: usize = 512 << 10;
 const TEXT_BYTES_MAX: usize = 4_096;
+/// A replica's region completes a need, and then the region of its key.
+const LOOKUP_ROUNDS_MAX: usize = 2;
 
 /// The setting `policies`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +33,8 @@ const TEXT_BYTES_MAX: usize = 4_096;
 pub enum Enforcement {
     /// A call that the policies do not allow is refused.
     Enforce,
+    /// The same, and the steps that a service takes for its caller need an Allow too, as at AWS.
+    Strict,
     /// It is carried out, logged and recorded.
     Log,
     /// No call is judged.
@@ -73,6 +79,7 @@ pub struct Gate {
     enforcement: Enforcement,
     records_data: bool,
     first_region: RegionName,
+    owners: Option<Arc<dyn Owners>>,
 }
 
 /// A call, as far as it is judged and recorded.
@@ -89,11 +96,13 @@ pub(super) struct Case<'a> {
 
 impl Gate {
     /// A gate for at least one region. With `records_data`, changes of items and SQL statements leave records too.
+    /// Without `owners`, a call whose needs have a lookup is refused.
     #[must_use]
     pub fn start(
         regions: Vec<(RegionName, Catalog)>,
         enforcement: Enforcement,
         records_data: bool,
+        owners: Option<Arc<dyn Owners>>,
     ) -> Arc<Gate> {
         let directory = Arc::new(Directory::new(
             regions.iter().map(|(_, catalog)| catalog.clone()).collect(),
@@ -105,14 +114,18 @@ impl Gate {
             trail: Arc::new(Trail::start(regions)),
             enforcement,
             records_data,
+            owners,
         })
     }
 
     /// Whether the mode for tests refuses an unknown key: it has the form of IAM's keys, and policies are enforced.
     #[must_use]
     pub fn refuses_in_tests(&self, id: &str) -> bool {
-        self.enforcement == Enforcement::Enforce
-            && (id.starts_with("AKIA") || id.starts_with("ASIA"))
+        self.enforces() && (id.starts_with("AKIA") || id.starts_with("ASIA"))
+    }
+
+    fn enforces(&self) -> bool {
+        matches!(self.enforcement, Enforcement::Enforce | Enforcement::Strict)
     }
 
     fn judges(&self, rights: &Rights) -> bool {
@@ -120,7 +133,7 @@ impl Gate {
     }
 
     fn records(&self, operation: &Operation) -> bool {
-        operation.effect == Effect::Change
+        matches!(operation.effect, Effect::Change | Effect::SensitiveRead)
             || (self.records_data && operation.effect == Effect::DataChange)
     }
 
@@ -144,26 +157,75 @@ impl Gate {
             } else {
                 Depth::Resources
             };
-            let decided = self.decide(&Case {
+            let needs = match service.needs(&call, depth).await {
+                Ok(needs)
+                    if self.judges(rights)
+                        && needs
+                            .iter()
+                            .any(|need| need.lookup.is_some() || need.demand != Demand::Allow) =>
+                {
+                    Box::pin(self.complete(&call.region, needs)).await
+                }
+                plain => plain,
+            };
+            let case = Case {
                 key: &caller.key,
                 service: service.signing_name(),
                 operation,
-                needs: service.needs(&call, depth).await,
+                needs,
                 circumstances: caller.circumstances(call.region.as_str(), &call.headers),
                 request_id: &call.request_id,
                 call: Some(&call),
-            });
-            match decided {
-                Err(error) => refuse(service, &call, error),
-                Ok(None) => service.call(call).await,
-                Ok(Some(event)) => {
-                    let answer = service.call(call).await;
-                    let event = event.answered(answer.status(), answer.headers(), answer.body());
-                    Box::pin(self.trail.keep(&event)).await;
-                    answer
-                }
+            };
+            let event = match self.decide(&case) {
+                Ok(event) => event,
+                Err(error) => return refuse(service, &call, error),
+            };
+            let prefix = case
+                .needs
+                .iter()
+                .flatten()
+                .find(|need| need.is_prefix && self.enforces() && self.judges(rights));
+            let answer = match prefix.map(|need| rights.scope(need, &case.circumstances)) {
+                Some(scope) => service.call_within(call, scope).await,
+                None => service.call(call).await,
+            };
+            if let Some(event) = event {
+                let event = event.answered(answer.status(), answer.headers(), answer.body());
+                Box::pin(self.trail.keep(&event)).await;
             }
+            answer
         })
+    }
+
+    /// Has the owners of resources carry out all lookups, and settles which needs take an Allow.
+    async fn complete(
+        &self,
+        region: &RegionName,
+        needs: Vec<Need>,
+    ) -> Result<Vec<Need>, FrontDoorError> {
+        let mut waiting = VecDeque::from_iter(needs.into_iter().map(|need| (need, 0)));
+        let mut complete = Vec::new();
+        while let Some((mut need, round)) = waiting.pop_front() {
+            if need.lookup.is_some() {
+                let owners = self.owners.as_ref().filter(|_| round < LOOKUP_ROUNDS_MAX);
+                let owners = owners
+                    .ok_or_else(|| unavailable("The owner of a resource cannot be asked."))?;
+                waiting.extend(
+                    owners
+                        .complete(region, need)
+                        .await?
+                        .into_iter()
+                        .map(|need| (need, round + 1)),
+                );
+                continue;
+            }
+            if need.demand == Demand::AllowIfStrict && self.enforcement == Enforcement::Strict {
+                need.demand = Demand::Allow;
+            }
+            complete.push(need);
+        }
+        Ok(complete)
     }
 
     /// Judges `quorate:OPERATION`, for which AWS has no call. It is recorded before it is done: a fault may take the catalog away.
@@ -202,7 +264,7 @@ impl Gate {
         };
         let is_recorded = self.records(&case.operation);
         match verdict {
-            Err(error) if self.enforcement == Enforcement::Enforce => {
+            Err(error) if self.enforces() => {
                 self.trail.note(&case.event().refused(&error));
                 Err(error)
             }
@@ -270,7 +332,9 @@ impl Case<'_> {
         )
         .by(&self.key.id, Some(&self.key.rights))
         .on(self.needs.as_deref().unwrap_or_default());
-        self.call.into_iter().fold(event, Event::with_parameters)
+        self.call.into_iter().fold(event, |event, call| {
+            event.with_parameters(call, &self.operation)
+        })
     }
 }
 

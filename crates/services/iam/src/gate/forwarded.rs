@@ -44,7 +44,7 @@ fn operation_of(
         _ => return None,
     };
     ((1..=128).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric()))
-        .then(|| Operation::named(&name))
+        .then(|| Operation::foreign(&name))
 }
 
 fn by_method(method: &Method) -> Operation {

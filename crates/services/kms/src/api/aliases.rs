@@ -1,20 +1,23 @@
 //! Aliases of keys.
 
+use quorate_wire::frame::{Refusal, Reply, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
 
-use super::refusal::{Refusal, Reply};
-use super::request::{MANAGED, Request, date};
+use super::refusal::quota;
+use super::request::{MANAGED, Request};
 use crate::names::Alias;
 
 const ALIASES_OF_KEY_MAX: usize = 50;
 const NAME_BYTES_MAX: usize = 256;
+const NAME_RULE: &str = "An alias begins with alias/, and has at most 256 letters, digits, and the characters /_-. \
+    The prefix alias/aws/ is reserved.";
 
 impl Request<'_> {
     fn alias_name(&self) -> Result<&str, Refusal> {
-        let name: &str = self.required("AliasName")?;
+        let name: &str = self.input.alias_name.required()?;
         let is_valid = name.len() <= NAME_BYTES_MAX
             && name
                 .strip_prefix("alias/")
@@ -22,7 +25,9 @@ impl Request<'_> {
             && name
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || "/_-".contains(c));
-        is_valid.then_some(name).ok_or(Refusal::AliasName)
+        is_valid
+            .then_some(name)
+            .ok_or_else(|| Refusal::coded("InvalidAliasNameException", NAME_RULE))
     }
 
     fn alias(&self) -> Result<Stored<Alias>, Refusal> {
@@ -34,14 +39,14 @@ impl Request<'_> {
 
     /// The id of the key that gets an alias, and a transaction that holds the key.
     fn alias_target(&self) -> Result<(String, Txn), Refusal> {
-        let key = self.living_key("TargetKeyId")?;
+        let key = self.living_key(&self.input.target_key_id)?;
         if self
             .view()
             .select(|alias: &Alias| alias.target == key.id)?
             .len()
             >= ALIASES_OF_KEY_MAX
         {
-            return Err(Refusal::Quota(ALIASES_OF_KEY_MAX, "aliases of a key"));
+            return Err(quota(ALIASES_OF_KEY_MAX, "aliases of a key"));
         }
         Ok((key.id.clone(), Txn::new().require(&key)))
     }
@@ -49,7 +54,10 @@ impl Request<'_> {
     pub(super) async fn create_alias(&self) -> Reply {
         let (name, now) = (self.alias_name()?, UnixMillis::now());
         if self.view().revision_of::<Alias>(name).is_some() {
-            return Err(Refusal::AliasExists(self.arn(name)));
+            return Err(Refusal::Conflict(format!(
+                "An alias with the name {} already exists",
+                self.arn(name)
+            )));
         }
         let (target, txn) = self.alias_target()?;
         let alias = Alias {
@@ -82,7 +90,9 @@ impl Request<'_> {
 
     pub(super) fn list_aliases(&self) -> Reply {
         let key = self
-            .optional("KeyId")?
+            .input
+            .key_id
+            .text()
             .map(|name| self.any_key(name))
             .transpose()?;
         let own = self

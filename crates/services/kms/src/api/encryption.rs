@@ -2,10 +2,12 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use serde_json::{Value, json};
+use quorate_wire::frame::{Member, Refusal, Reply, require};
+use serde_json::json;
 
-use super::refusal::{Refusal, Reply};
+use super::refusal::invalid_ciphertext;
 use super::request::Request;
+use crate::api::model::Input;
 use crate::ciphertext::{Ciphertext, EncryptionContext};
 use crate::key::SYMMETRIC;
 
@@ -18,48 +20,96 @@ fn random_bytes(count: u64) -> Vec<u8> {
     (0..count).map(|_| rand::random()).collect()
 }
 
-// `side` is the prefix of the members' names: `Source` or `Destination` in `ReEncrypt`, and otherwise empty.
-impl Request<'_> {
-    fn bytes(&self, name: &str, max: usize) -> Result<Vec<u8>, Refusal> {
-        let bytes = BASE64_STANDARD.decode(self.required::<&str>(name)?).ok();
-        bytes
-            .filter(|bytes| (1..=max).contains(&bytes.len()))
-            .ok_or_else(|| Refusal::Invalid(format!("{name} must be 1 to {max} bytes in base64.")))
+/// The members that say how to encrypt or decrypt. `ReEncrypt` has two such sets.
+#[derive(Clone, Copy)]
+pub(super) struct Cipher<'a> {
+    pub(super) key: &'a Member<String>,
+    context: &'a Member<EncryptionContext>,
+    algorithm: &'a Member<String>,
+}
+
+impl Input {
+    pub(super) fn cipher(&self) -> Cipher<'_> {
+        Cipher {
+            key: &self.key_id,
+            context: &self.encryption_context,
+            algorithm: &self.encryption_algorithm,
+        }
     }
 
-    pub(super) fn encryption_context(&self, side: &str) -> Result<EncryptionContext, Refusal> {
-        let context: EncryptionContext = self
-            .optional(&format!("{side}EncryptionContext"))?
-            .unwrap_or_default();
-        if json!(context).to_string().len() > CONTEXT_BYTES_MAX {
-            return Err(Refusal::Invalid(format!(
-                "An encryption context has at most {CONTEXT_BYTES_MAX} bytes."
-            )));
+    pub(super) fn source(&self) -> Cipher<'_> {
+        Cipher {
+            key: &self.source_key_id,
+            context: &self.source_encryption_context,
+            algorithm: &self.source_encryption_algorithm,
         }
+    }
+
+    pub(super) fn destination(&self) -> Cipher<'_> {
+        Cipher {
+            key: &self.destination_key_id,
+            context: &self.destination_encryption_context,
+            algorithm: &self.destination_encryption_algorithm,
+        }
+    }
+}
+
+impl Cipher<'_> {
+    pub(super) fn context(self) -> Result<EncryptionContext, Refusal> {
+        let context = self.context.cloned().unwrap_or_default();
+        require(
+            json!(context).to_string().len() <= CONTEXT_BYTES_MAX,
+            || format!("An encryption context has at most {CONTEXT_BYTES_MAX} bytes."),
+        )?;
         Ok(context)
     }
 
-    fn check_algorithm(&self, side: &str) -> Result<(), Refusal> {
-        self.only(&format!("{side}EncryptionAlgorithm"), SYMMETRIC)
-            .map_err(|_| Refusal::Algorithm)
+    fn require_symmetric(self) -> Result<(), Refusal> {
+        self.algorithm.only(SYMMETRIC).map_err(|_| {
+            Refusal::coded(
+                "InvalidKeyUsageException",
+                "The key's only encryption algorithm is SYMMETRIC_DEFAULT.",
+            )
+        })
+    }
+}
+
+fn decoded(member: &Member<String>, max: usize) -> Result<Vec<u8>, Refusal> {
+    let bytes = BASE64_STANDARD.decode(member.required()?).ok();
+    bytes
+        .filter(|bytes| (1..=max).contains(&bytes.len()))
+        .ok_or_else(|| {
+            Refusal::Invalid(format!(
+                "{} must be 1 to {max} bytes in base64.",
+                member.name
+            ))
+        })
+}
+
+impl Request<'_> {
+    fn refuse_recipient(&self) -> Result<(), Refusal> {
+        self.input
+            .recipient
+            .get()
+            .map_or(Ok(()), |_| Err(Refusal::NotOffered("Recipient".into())))
     }
 
     /// The id of the key that made the request's ciphertext.
     pub(super) fn ciphertexts_key(&self) -> Result<String, Refusal> {
-        let blob = self.bytes("CiphertextBlob", CIPHERTEXT_BYTES_MAX)?;
+        let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
         Ok(Ciphertext::parse(&blob)
-            .ok_or(Refusal::Ciphertext)?
+            .ok_or_else(invalid_ciphertext)?
             .key_id
             .to_owned())
     }
 
-    fn seal(&self, side: &str, plaintext: Vec<u8>) -> Reply {
-        self.check_algorithm(side)?;
-        let key = self.enabled_key(self.required(&format!("{side}KeyId"))?)?;
+    fn seal(&self, cipher: Cipher<'_>, plaintext: Vec<u8>) -> Reply {
+        cipher.require_symmetric()?;
+        let key = self.enabled_key(cipher.key.required()?)?;
         let blob = Ciphertext::seal(
             &key.id,
             &key.record.materials,
-            &self.encryption_context(side)?,
+            &cipher.context()?,
             plaintext,
         );
         self.refuse_dry_run()?;
@@ -67,29 +117,35 @@ impl Request<'_> {
     }
 
     /// The key's ARN and the plaintext.
-    fn open(&self, side: &str) -> Result<(String, Vec<u8>), Refusal> {
-        self.check_algorithm(side)?;
-        let blob = self.bytes("CiphertextBlob", CIPHERTEXT_BYTES_MAX)?;
-        let ciphertext = Ciphertext::parse(&blob).ok_or(Refusal::Ciphertext)?;
-        if let Some(named) = self.optional(&format!("{side}KeyId"))?
+    fn open(&self, cipher: Cipher<'_>) -> Result<(String, Vec<u8>), Refusal> {
+        cipher.require_symmetric()?;
+        let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
+        let ciphertext = Ciphertext::parse(&blob).ok_or_else(invalid_ciphertext)?;
+        if let Some(named) = cipher.key.text()
             && self.any_key(named)?.id != ciphertext.key_id
         {
-            return Err(Refusal::IncorrectKey);
+            return Err(Refusal::coded(
+                "IncorrectKeyException",
+                "The key ID in the request does not identify a CMK that can perform this operation.",
+            ));
         }
         let key = self.enabled_key(ciphertext.key_id)?.record;
-        let plaintext = ciphertext.open(&key.materials, &self.encryption_context(side)?);
-        Ok((key.arn, plaintext.ok_or(Refusal::Ciphertext)?))
+        let plaintext = ciphertext.open(&key.materials, &cipher.context()?);
+        Ok((key.arn, plaintext.ok_or_else(invalid_ciphertext)?))
     }
 
     pub(super) fn encrypt(&self) -> Reply {
-        let mut answer = self.seal("", self.bytes("Plaintext", PLAINTEXT_BYTES_MAX)?)?;
+        let mut answer = self.seal(
+            self.input.cipher(),
+            decoded(&self.input.plaintext, PLAINTEXT_BYTES_MAX)?,
+        )?;
         answer["EncryptionAlgorithm"] = json!(SYMMETRIC);
         Ok(answer)
     }
 
     pub(super) fn decrypt(&self) -> Reply {
-        self.only("Recipient", Value::Null)?;
-        let (arn, plaintext) = self.open("")?;
+        self.refuse_recipient()?;
+        let (arn, plaintext) = self.open(self.input.cipher())?;
         self.refuse_dry_run()?;
         Ok(
             json!({ "KeyId": arn, "Plaintext": BASE64_STANDARD.encode(plaintext), "EncryptionAlgorithm": SYMMETRIC }),
@@ -97,8 +153,8 @@ impl Request<'_> {
     }
 
     pub(super) fn re_encrypt(&self) -> Reply {
-        let (source, plaintext) = self.open("Source")?;
-        let mut answer = self.seal("Destination", plaintext)?;
+        let (source, plaintext) = self.open(self.input.source())?;
+        let mut answer = self.seal(self.input.destination(), plaintext)?;
         answer["SourceKeyId"] = json!(source);
         answer["SourceEncryptionAlgorithm"] = json!(SYMMETRIC);
         answer["DestinationEncryptionAlgorithm"] = json!(SYMMETRIC);
@@ -106,11 +162,11 @@ impl Request<'_> {
     }
 
     pub(super) fn generate_data_key(&self, with_plaintext: bool) -> Reply {
-        self.only("Recipient", Value::Null)?;
+        self.refuse_recipient()?;
         let data_key = random_bytes(
             match (
-                self.optional("KeySpec")?,
-                self.number("NumberOfBytes", 1..=RANDOM_BYTES_MAX)?,
+                self.input.key_spec.text(),
+                self.input.number_of_bytes.within(1..=RANDOM_BYTES_MAX)?,
             ) {
                 (Some("AES_256"), None) => 32,
                 (Some("AES_128"), None) => 16,
@@ -122,15 +178,15 @@ impl Request<'_> {
                 }
             },
         );
-        let mut answer = self.seal("", data_key.clone())?;
+        let mut answer = self.seal(self.input.cipher(), data_key.clone())?;
         answer["Plaintext"] = json!(with_plaintext.then(|| BASE64_STANDARD.encode(data_key)));
         Ok(answer)
     }
 
     pub(super) fn generate_random(&self) -> Reply {
-        self.only("Recipient", Value::Null)?;
-        self.only("CustomKeyStoreId", "")?;
-        let count = self.number("NumberOfBytes", 1..=RANDOM_BYTES_MAX)?;
+        self.refuse_recipient()?;
+        self.input.custom_key_store_id.only("")?;
+        let count = self.input.number_of_bytes.within(1..=RANDOM_BYTES_MAX)?;
         let count =
             count.ok_or_else(|| Refusal::Invalid("The request needs NumberOfBytes.".into()))?;
         Ok(json!({ "Plaintext": BASE64_STANDARD.encode(random_bytes(count)) }))

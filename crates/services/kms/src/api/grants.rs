@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use quorate_wire::frame::{Refusal, Reply, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
 use quorate_control::Stored;
 
-use super::refusal::{Refusal, Reply};
-use super::request::{Request, date};
+use super::refusal::quota;
+use super::request::Request;
 use crate::access::{Access, Grant};
 use crate::ciphertext::EncryptionContext;
 use crate::key::KmsKey;
@@ -22,7 +23,7 @@ impl Request<'_> {
     /// By their kinds. Terraform sends the kind that is not meant as an empty map.
     pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, Refusal> {
         let mut asked: BTreeMap<String, EncryptionContext> =
-            self.optional("Constraints")?.unwrap_or_default();
+            self.input.constraints.parse()?.unwrap_or_default();
         asked.retain(|_, pairs| !pairs.is_empty());
         Ok(asked)
     }
@@ -36,10 +37,10 @@ impl Request<'_> {
             )
         })?;
         let grant = Grant {
-            name: self.optional("Name")?.unwrap_or_default(),
-            grantee: self.required("GranteePrincipal")?,
-            retiring: self.optional("RetiringPrincipal")?,
-            operations: self.required("Operations")?,
+            name: self.input.name.cloned().unwrap_or_default(),
+            grantee: self.input.grantee_principal.required()?.clone(),
+            retiring: self.input.retiring_principal.cloned(),
+            operations: self.input.operations.required()?.clone(),
             constraint,
             created_at: UnixMillis::now(),
         };
@@ -71,7 +72,7 @@ impl Request<'_> {
 
     pub(super) async fn create_grant(&self) -> Reply {
         let (stored, grant) = (
-            self.enabled_key(&self.key_by_id("KeyId")?.id)?,
+            self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)?,
             self.asked_grant()?,
         );
         let mut grants = stored.record.access.grants.clone();
@@ -91,7 +92,7 @@ impl Request<'_> {
         );
         grants.entry(id.clone()).or_insert(grant);
         if grants.len() > GRANTS_MAX {
-            return Err(Refusal::Quota(GRANTS_MAX, "grants of a key"));
+            return Err(quota(GRANTS_MAX, "grants of a key"));
         }
         self.set_grants(&stored, grants).await?;
         Ok(json!({ "GrantId": id, "GrantToken": format!("{}.{id}", stored.id) }))
@@ -99,12 +100,13 @@ impl Request<'_> {
 
     /// The key and the id of the grant that is to end.
     pub(super) fn named_grant(&self) -> Result<(Stored<KmsKey>, &str), Refusal> {
-        let token = self
-            .optional::<&str>("GrantToken")?
-            .filter(|_| self.operation == "RetireGrant");
+        let token = self.input.grant_token.text();
         let (key, id) = match token.and_then(|token| token.split_once('.')) {
             Some((key, id)) => (self.any_key(key)?, id),
-            None => (self.key_by_id("KeyId")?, self.required("GrantId")?),
+            None => (
+                self.key_by_id(&self.input.key_id)?,
+                self.input.grant_id.required_text()?,
+            ),
         };
         if !key.record.access.grants.contains_key(id) {
             return Err(Refusal::NotFound(format!("Grant ID {id:.128} not found")));
@@ -121,28 +123,28 @@ impl Request<'_> {
 
     pub(super) fn list_grants(&self) -> Reply {
         let key = self.key()?.record;
-        let entries = key.access.grants.iter().map(|(id, grant)| {
-            let shown = json!({
-                "KeyId": key.arn,
-                "GrantId": id,
-                "Name": grant.name,
-                "CreationDate": date(grant.created_at),
-                "GranteePrincipal": grant.grantee,
-                "RetiringPrincipal": grant.retiring,
-                "IssuingAccount": format!("arn:aws:iam::{}:root", self.call.account),
-                "Operations": grant.operations,
-                "Constraints": grant.constraint,
+        let entries = key
+            .access
+            .grants
+            .iter()
+            .filter(|(id, grant)| {
+                self.input.grant_id.admits(id)
+                    && self.input.grantee_principal.admits(&grant.grantee)
+            })
+            .map(|(id, grant)| {
+                let shown = json!({
+                    "KeyId": key.arn,
+                    "GrantId": id,
+                    "Name": grant.name,
+                    "CreationDate": date(grant.created_at),
+                    "GranteePrincipal": grant.grantee,
+                    "RetiringPrincipal": grant.retiring,
+                    "IssuingAccount": format!("arn:aws:iam::{}:root", self.call.account),
+                    "Operations": grant.operations,
+                    "Constraints": grant.constraint,
+                });
+                (id.clone(), shown)
             });
-            (id.clone(), shown)
-        });
-        let filters = ["GrantId", "GranteePrincipal"];
-        self.page(
-            "Grants",
-            entries.filter(|(_, shown)| {
-                filters
-                    .iter()
-                    .all(|name| self.body[name].is_null() || self.body[name] == shown[name])
-            }),
-        )
+        self.page("Grants", entries)
     }
 }

@@ -1,12 +1,13 @@
 //! The life of a key: creation, description, state and deletion.
 
+use quorate_wire::frame::{Refusal, Reply, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
-use super::refusal::{Refusal, Reply};
-use super::request::{MANAGED, Request, date};
+use super::refusal::{invalid_state, quota};
+use super::request::{MANAGED, Request};
 use crate::key::{KeyState, KmsKey, Material, SYMMETRIC, days_after};
 
 /// Every process of a region holds a copy of the catalog.
@@ -33,26 +34,30 @@ fn description(text: String) -> Result<String, Refusal> {
 
 impl Request<'_> {
     pub(super) async fn create_key(&self) -> Reply {
-        self.only("KeySpec", SYMMETRIC)?;
-        self.only("CustomerMasterKeySpec", SYMMETRIC)?;
-        self.only("KeyUsage", "ENCRYPT_DECRYPT")?;
-        self.only("Origin", "AWS_KMS")?;
-        self.only("MultiRegion", false)?;
-        self.only("CustomKeyStoreId", "")?;
-        self.only("XksKeyId", "")?;
+        self.input.key_spec.only(SYMMETRIC)?;
+        self.input.customer_master_key_spec.only(SYMMETRIC)?;
+        self.input.key_usage.only("ENCRYPT_DECRYPT")?;
+        self.input.origin.only("AWS_KMS")?;
+        if self.input.multi_region.is_true() {
+            return Err(Refusal::NotOffered("MultiRegion true".into()));
+        }
+        self.input.custom_key_store_id.only("")?;
+        self.input.xks_key_id.only("")?;
         if self.key_entries()?.len() >= KEYS_MAX {
-            return Err(Refusal::Quota(KEYS_MAX, "keys in a region"));
+            return Err(quota(KEYS_MAX, "keys in a region"));
         }
         let (id, now) = (new_key_id(), UnixMillis::now());
         let policy = self
-            .optional("Policy")?
+            .input
+            .policy
+            .cloned()
             .unwrap_or_else(|| self.default_policy());
         let key = KmsKey {
             arn: self.arn_of(&id),
             created_at: now,
-            description: description(self.optional("Description")?.unwrap_or_default())?,
+            description: description(self.input.description.cloned().unwrap_or_default())?,
             access: super::policies::access(policy, Default::default())?,
-            tags: self.added_tags()?,
+            tags: self.tag_change()?.added,
             materials: vec![Material::random(now)],
             ..KmsKey::default()
         };
@@ -99,20 +104,28 @@ impl Request<'_> {
     }
 
     pub(super) async fn update_description(&self) -> Reply {
-        let text = description(self.required("Description")?)?;
-        self.change(&self.living_key("KeyId")?, |key| key.description = text)
-            .await
+        let text = description(self.input.description.required()?.clone())?;
+        self.change(&self.living_key(&self.input.key_id)?, |key| {
+            key.description = text
+        })
+        .await
     }
 
     pub(super) async fn set_state(&self, state: KeyState) -> Reply {
-        self.change(&self.living_key("KeyId")?, |key| key.state = state)
-            .await
+        self.change(&self.living_key(&self.input.key_id)?, |key| {
+            key.state = state
+        })
+        .await
     }
 
     pub(super) async fn schedule_deletion(&self) -> Reply {
-        let days = self.number("PendingWindowInDays", 7..=30)?.unwrap_or(30);
+        let days = self
+            .input
+            .pending_window_in_days
+            .within(7..=30)?
+            .unwrap_or(30);
         let (stored, at) = (
-            self.living_key("KeyId")?,
+            self.living_key(&self.input.key_id)?,
             days_after(UnixMillis::now(), days),
         );
         self.change(&stored, |key| key.state = KeyState::PendingDeletion(at))
@@ -126,9 +139,9 @@ impl Request<'_> {
     }
 
     pub(super) async fn cancel_deletion(&self) -> Reply {
-        let stored = self.key_by_id("KeyId")?;
+        let stored = self.key_by_id(&self.input.key_id)?;
         if !matches!(stored.record.state, KeyState::PendingDeletion(_)) {
-            return Err(Refusal::State(stored.record.arn, "is not pending deletion"));
+            return Err(invalid_state(&stored.record.arn, "is not pending deletion"));
         }
         self.change(&stored, |key| key.state = KeyState::Disabled)
             .await?;

@@ -4,6 +4,7 @@ mod aliases;
 mod encryption;
 mod grants;
 mod keys;
+mod model;
 mod policies;
 mod refusal;
 mod request;

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_wire::frame::{Refusal, Reply};
 use serde_json::json;
 
-use super::refusal::{Refusal, Reply};
+use super::refusal::quota;
 use super::request::Request;
 use crate::access::{Access, Grant};
 
@@ -17,9 +18,10 @@ pub(super) fn access(
     grants: BTreeMap<String, Grant>,
 ) -> Result<Arc<Access>, Refusal> {
     if policy.len() > POLICY_BYTES_MAX {
-        return Err(Refusal::Quota(POLICY_BYTES_MAX, "bytes in a key policy"));
+        return Err(quota(POLICY_BYTES_MAX, "bytes in a key policy"));
     }
-    Access::new(policy, grants).map_err(|why| Refusal::Policy(why.to_string()))
+    Access::new(policy, grants)
+        .map_err(|why| Refusal::coded("MalformedPolicyDocumentException", why))
 }
 
 impl Request<'_> {
@@ -37,13 +39,18 @@ impl Request<'_> {
     }
 
     fn check_policy_name(&self) -> Result<(), Refusal> {
-        self.only("PolicyName", NAME)
+        self.input
+            .policy_name
+            .only(NAME)
             .map_err(|_| Refusal::NotFound("No such policy exists".into()))
     }
 
     pub(super) async fn put_policy(&self) -> Reply {
         self.check_policy_name()?;
-        let (stored, policy): (_, String) = (self.key_by_id("KeyId")?, self.required("Policy")?);
+        let (stored, policy): (_, String) = (
+            self.key_by_id(&self.input.key_id)?,
+            self.input.policy.required()?.clone(),
+        );
         let access = access(policy, stored.record.access.grants.clone())?;
         self.change(&stored, |key| key.access = access).await
     }

@@ -1,15 +1,14 @@
 //! One call: its members, the key that it names, and the page that it asks for.
 
-use std::ops::RangeInclusive;
-
-use serde::Deserialize;
+use quorate_wire::frame::{Member, Pager, Refusal, Reply};
 use serde_json::{Value, json};
 
 use quorate_base::{Revision, UnixMillis};
 use quorate_control::{Catalog, Stored, View};
 use quorate_wire::service::Call;
 
-use super::refusal::{Refusal, Reply};
+use super::refusal::invalid_state;
+use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
 use crate::lock::{require_usable, write_key};
 use crate::names::find;
@@ -25,16 +24,11 @@ const PAGE_DEFAULT: u64 = 100;
 
 pub(super) struct Request<'a> {
     pub(super) call: &'a Call,
-    pub(super) operation: &'a str,
+    pub(super) operation: Op,
     pub(super) catalog: &'a Catalog,
-    pub(super) body: Value,
+    pub(super) input: &'a Input,
     /// Whether another endpoint has the rest of KMS.
     pub(super) is_forwarded: bool,
-}
-
-/// A time as AWS's JSON has it.
-pub(super) fn date(at: UnixMillis) -> f64 {
-    at.0 as f64 / 1_000.0
 }
 
 impl Request<'_> {
@@ -42,49 +36,14 @@ impl Request<'_> {
         self.catalog.view()
     }
 
-    /// The error does not quote the value, which may be a plaintext.
-    pub(super) fn optional<'b, T: Deserialize<'b>>(
-        &'b self,
-        name: &str,
-    ) -> Result<Option<T>, Refusal> {
-        Option::deserialize(&self.body[name])
-            .map_err(|_| Refusal::Invalid(format!("{name} is not of its type.")))
-    }
-
-    pub(super) fn required<'b, T: Deserialize<'b>>(&'b self, name: &str) -> Result<T, Refusal> {
-        self.optional(name)?
-            .ok_or_else(|| Refusal::Invalid(format!("The request needs {name}.")))
-    }
-
-    pub(super) fn number(
-        &self,
-        name: &str,
-        range: RangeInclusive<u64>,
-    ) -> Result<Option<u64>, Refusal> {
-        match self.optional(name)? {
-            Some(number) if !range.contains(&number) => Err(Refusal::Invalid(format!(
-                "{name} must be between {} and {}.",
-                range.start(),
-                range.end()
-            ))),
-            number => Ok(number),
-        }
-    }
-
-    /// Refuses every value of a member but one.
-    pub(super) fn only(&self, name: &str, offered: impl Into<Value>) -> Result<(), Refusal> {
-        let asked = &self.body[name];
-        if asked.is_null() || *asked == offered.into() {
-            return Ok(());
-        }
-        Err(Refusal::NotOffered(format!("{name} {asked}")))
-    }
-
     pub(super) fn refuse_dry_run(&self) -> Result<(), Refusal> {
-        match self.optional("DryRun")? {
-            Some(true) => Err(Refusal::DryRun),
-            _ => Ok(()),
+        if self.input.dry_run.is_true() {
+            return Err(Refusal::coded(
+                "DryRunOperationException",
+                "The request would have succeeded, but the DryRun option is set.",
+            ));
         }
+        Ok(())
     }
 
     pub(super) fn arn(&self, resource: &str) -> String {
@@ -128,13 +87,19 @@ impl Request<'_> {
 
     /// The key of `KeyId`, to be read.
     pub(super) fn key(&self) -> Result<Stored<KmsKey>, Refusal> {
-        self.any_key(self.required("KeyId")?)
+        self.any_key(self.input.key_id.required()?)
     }
 
     fn users_key(&self, name: &str) -> Result<Stored<KmsKey>, Refusal> {
         let key = self.any_key(name)?;
         if MANAGED.contains(&key.id.as_str()) {
-            return Err(Refusal::Managed(key.record.arn));
+            return Err(Refusal::coded(
+                "AccessDeniedException",
+                format!(
+                    "{} is managed by its service. Create a key of your own for this operation.",
+                    key.record.arn
+                ),
+            ));
         }
         Ok(key)
     }
@@ -146,24 +111,25 @@ impl Request<'_> {
     }
 
     /// A key that is to be changed. As at AWS, an alias cannot name it.
-    pub(super) fn key_by_id(&self, member: &str) -> Result<Stored<KmsKey>, Refusal> {
-        let name = self.required(member)?;
+    pub(super) fn key_by_id(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
+        let name = member.required()?;
         let key = self.users_key(name)?;
         if name.contains("alias/") {
             return Err(Refusal::Invalid(format!(
-                "{member} must be a key's id or ARN: this operation takes no alias."
+                "{} must be a key's id or ARN: this operation takes no alias.",
+                member.name
             )));
         }
         Ok(key)
     }
 
     /// As `key_by_id`, for one that is not pending deletion.
-    pub(super) fn living_key(&self, member: &str) -> Result<Stored<KmsKey>, Refusal> {
+    pub(super) fn living_key(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
         let key = self.key_by_id(member)?;
         match key.record.state {
             // Terraform goes by these words.
             KeyState::PendingDeletion(_) => {
-                Err(Refusal::State(key.record.arn, "is pending deletion"))
+                Err(invalid_state(&key.record.arn, "is pending deletion"))
             }
             _ => Ok(key),
         }
@@ -189,7 +155,7 @@ impl Request<'_> {
 
     /// Whether the front door joins the answer to the other endpoint's first page.
     pub(super) fn is_joined(&self) -> bool {
-        self.is_forwarded && self.body["KeyId"].is_null()
+        self.is_forwarded && self.input.key_id.get().is_none()
     }
 
     /// One page of items, in the order of their markers.
@@ -198,17 +164,9 @@ impl Request<'_> {
         list: &str,
         items: impl IntoIterator<Item = (String, Value)>,
     ) -> Reply {
-        let limit = self.number("Limit", 1..=1_000)?.unwrap_or(PAGE_DEFAULT) as usize;
-        let from: &str = self.optional("Marker")?.unwrap_or_default();
-        let mut items = Vec::from_iter(
-            items
-                .into_iter()
-                .filter(|(marker, _)| marker.as_str() >= from),
-        );
-        items.sort_by(|a, b| a.0.cmp(&b.0));
-        let limit = if self.is_joined() { items.len() } else { limit };
-        let next = items.get(limit).map(|(marker, _)| marker);
-        let shown = Vec::from_iter(items.iter().take(limit).map(|(_, item)| item));
+        let limit = self.input.limit.within(1..=1_000)?.unwrap_or(PAGE_DEFAULT);
+        let limit = if self.is_joined() { u64::MAX } else { limit };
+        let (shown, next) = Pager::new(limit, &self.input.marker)?.cut(items);
         Ok(json!({ list: shown, "Truncated": next.is_some(), "NextMarker": next }))
     }
 }

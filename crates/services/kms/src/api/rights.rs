@@ -1,72 +1,71 @@
 //! The rights that each operation needs.
 
 use quorate_wire::access::Need;
+use quorate_wire::access::keys;
+use quorate_wire::frame::Refusal;
+use quorate_wire::model::Operations;
 
-use super::refusal::Refusal;
+use super::encryption::Cipher;
 use super::request::Request;
+use crate::api::model::Op;
 use crate::needs::{on_key, with_context, with_spec};
-
-/// The operations that need only their own action on the key of `KeyId`.
-const PLAIN: &str = "DescribeKey UpdateKeyDescription EnableKey DisableKey CancelKeyDeletion DisableKeyRotation GetKeyRotationStatus \
-    RotateKeyOnDemand ListKeyRotations GetKeyPolicy ListKeyPolicies ListResourceTags ListGrants RevokeGrant";
 
 impl Request<'_> {
     pub(super) fn needs(&self) -> Result<Vec<Need>, Refusal> {
-        let operation = self.operation;
-        let (action, own) = (format!("kms:{operation}"), || {
-            self.need(operation, self.optional("KeyId")?)
-        });
-        let days = |member, default| {
-            self.optional::<u64>(member)
-                .map(|days| [days.unwrap_or(default)])
-        };
-        Ok(vec![match operation {
-            "CreateKey" => {
-                let tags = self.added_tags()?;
-                let need = self
-                    .with_bypass(with_spec(Need::new(action, "*")))?
-                    .request_tags(&tags);
-                let tagging = (!tags.is_empty()).then(|| need.for_action("kms:TagResource"));
-                return Ok([need].into_iter().chain(tagging).collect());
+        let (operation, input) = (self.operation.name(), self.input);
+        let action = format!("kms:{operation}");
+        let own = || self.need(operation, input.key_id.text());
+        Ok(vec![match self.operation {
+            Op::CreateKey => {
+                return Ok(self
+                    .tag_change()?
+                    .needs(self.with_bypass(with_spec(Need::new(action, "*")))));
             }
-            "CreateAlias" | "UpdateAlias" | "DeleteAlias" => return self.alias_needs(action),
-            "ReEncrypt" => {
+            Op::CreateAlias | Op::UpdateAlias | Op::DeleteAlias => return self.alias_needs(action),
+            Op::ReEncrypt => {
                 return Ok(vec![
-                    self.opening_need("ReEncryptFrom", "Source")?,
-                    self.sealing_need("ReEncryptTo", "Destination")?,
+                    self.opening_need("ReEncryptFrom", input.source())?,
+                    self.sealing_need("ReEncryptTo", input.destination())?,
                 ]);
             }
-            "Decrypt" => self.opening_need(operation, "")?,
-            "Encrypt" | "GenerateDataKey" | "GenerateDataKeyWithoutPlaintext" => {
-                self.sealing_need(operation, "")?
+            Op::Decrypt => self.opening_need(operation, input.cipher())?,
+            Op::Encrypt | Op::GenerateDataKey | Op::GenerateDataKeyWithoutPlaintext => {
+                self.sealing_need(operation, input.cipher())?
             }
-            "ListKeys" | "ListAliases" | "GenerateRandom" => Need::new(action, "*"),
-            "TagResource" => own()?.request_tags(self.added_tags()?),
-            "UntagResource" => own()?.key("aws:TagKeys", self.list("TagKeys")?),
-            "PutKeyPolicy" => self.with_bypass(own()?)?,
-            "ScheduleKeyDeletion" => own()?.key(
-                "kms:ScheduleKeyDeletionPendingWindowInDays",
-                days("PendingWindowInDays", 30)?,
+            Op::ListKeys | Op::ListAliases | Op::GenerateRandom => Need::new(action, "*"),
+            Op::TagResource | Op::UntagResource => return Ok(self.tag_change()?.needs(own()?)),
+            Op::PutKeyPolicy => self.with_bypass(own()?),
+            Op::ScheduleKeyDeletion => own()?.key(
+                keys::kms::ScheduleKeyDeletionPendingWindowInDays,
+                input.pending_window_in_days.cloned().or(Some(30)),
             ),
-            "EnableKeyRotation" => own()?.key(
-                "kms:RotationPeriodInDays",
-                days("RotationPeriodInDays", 365)?,
+            Op::EnableKeyRotation => own()?.key(
+                keys::kms::RotationPeriodInDays,
+                input.rotation_period_in_days.cloned().or(Some(365)),
             ),
-            "CreateGrant" => self.with_grant(own()?)?,
-            "RetireGrant" => match self.named_grant() {
+            Op::CreateGrant => self.with_grant(own()?)?,
+            Op::RetireGrant => match self.named_grant() {
                 Ok((key, id)) => on_key(self.view(), operation, &key)?.under(Some(
                     key.record.access.grants[id].retirement(self.call.account.as_str()),
                 )),
                 // The call itself gives this error.
                 Err(_) => own()?,
             },
-            _ if PLAIN.split(' ').any(|plain| plain == operation) => own()?,
-            _ => return Ok(Vec::new()),
+            Op::DescribeKey
+            | Op::UpdateKeyDescription
+            | Op::EnableKey
+            | Op::DisableKey
+            | Op::CancelKeyDeletion
+            | Op::DisableKeyRotation
+            | Op::GetKeyRotationStatus
+            | Op::RotateKeyOnDemand
+            | Op::ListKeyRotations
+            | Op::GetKeyPolicy
+            | Op::ListKeyPolicies
+            | Op::ListResourceTags
+            | Op::ListGrants
+            | Op::RevokeGrant => own()?,
         }])
-    }
-
-    fn list(&self, member: &str) -> Result<Vec<&str>, Refusal> {
-        Ok(self.optional(member)?.unwrap_or_default())
     }
 
     /// A key that does not exist is judged by its name, so that a caller without rights is refused either way.
@@ -74,7 +73,7 @@ impl Request<'_> {
         let name = name.unwrap_or("*");
         match self.any_key(name) {
             Ok(key) => Ok(on_key(self.view(), operation, &key)?.key(
-                "kms:RequestAlias",
+                keys::kms::RequestAlias,
                 name.find("alias/").map(|at| &name[at..]),
             )),
             Err(Refusal::NotFound(_)) => {
@@ -84,27 +83,24 @@ impl Request<'_> {
         }
     }
 
-    fn sealing_need(&self, operation: &str, side: &str) -> Result<Need, Refusal> {
-        self.with_context(
-            self.need(operation, self.optional(&format!("{side}KeyId"))?)?,
-            side,
-        )
+    fn sealing_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+        self.with_context(self.need(operation, cipher.key.text())?, cipher)
     }
 
     /// The ciphertext names its key. The request's own name for it counts only if it is that key's.
-    fn opening_need(&self, operation: &str, side: &str) -> Result<Need, Refusal> {
+    fn opening_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
         let (actual, named) = (
             self.need(operation, self.ciphertexts_key().ok().as_deref())?,
-            self.sealing_need(operation, side)?,
+            self.sealing_need(operation, cipher)?,
         );
         if named.resource == actual.resource {
             return Ok(named);
         }
-        self.with_context(actual, side)
+        self.with_context(actual, cipher)
     }
 
-    fn with_context(&self, need: Need, side: &str) -> Result<Need, Refusal> {
-        let context = self.encryption_context(side)?;
+    fn with_context(&self, need: Need, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+        let context = cipher.context()?;
         Ok(with_context(
             need,
             context
@@ -113,11 +109,11 @@ impl Request<'_> {
         ))
     }
 
-    fn with_bypass(&self, need: Need) -> Result<Need, Refusal> {
-        Ok(need.key(
-            "kms:BypassPolicyLockoutSafetyCheck",
-            self.optional::<bool>("BypassPolicyLockoutSafetyCheck")?,
-        ))
+    fn with_bypass(&self, need: Need) -> Need {
+        need.key(
+            keys::kms::BypassPolicyLockoutSafetyCheck,
+            self.input.bypass_policy_lockout_safety_check.get(),
+        )
     }
 
     fn with_grant(&self, need: Need) -> Result<Need, Refusal> {
@@ -127,27 +123,27 @@ impl Request<'_> {
             .flatten()
             .map(|(name, value)| (name.as_str(), value.as_str()));
         Ok(with_context(need, pairs)
-            .key("kms:GrantConstraintType", constraints.keys())
-            .key("kms:GrantOperations", self.list("Operations")?)
+            .key(keys::kms::GrantConstraintType, constraints.keys())
+            .key(keys::kms::GrantOperations, self.input.operations.items())
             .key(
-                "kms:GranteePrincipal",
-                self.optional::<&str>("GranteePrincipal")?,
+                keys::kms::GranteePrincipal,
+                self.input.grantee_principal.text(),
             )
             .key(
-                "kms:RetiringPrincipal",
-                self.optional::<&str>("RetiringPrincipal")?,
+                keys::kms::RetiringPrincipal,
+                self.input.retiring_principal.text(),
             ))
     }
 
     /// On the alias, on the key that it leaves, and on the key that it goes to.
     fn alias_needs(&self, action: String) -> Result<Vec<Need>, Refusal> {
-        let alias = self.optional("AliasName")?;
+        let alias = self.input.alias_name.text();
         let mut needs = vec![Need::new(action, self.arn(alias.unwrap_or("alias/*")))];
-        if self.operation != "CreateAlias" {
-            needs.push(self.need(self.operation, alias)?);
+        if self.operation != Op::CreateAlias {
+            needs.push(self.need(self.operation.name(), alias)?);
         }
-        if self.operation != "DeleteAlias" {
-            needs.push(self.need(self.operation, self.optional("TargetKeyId")?)?);
+        if self.operation != Op::DeleteAlias {
+            needs.push(self.need(self.operation.name(), self.input.target_key_id.text())?);
         }
         Ok(needs)
     }

@@ -1,24 +1,27 @@
 //! Rotation of a key's material, by schedule and on demand.
 
+use quorate_wire::frame::{Refusal, Reply, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
 use quorate_control::Stored;
 
-use super::refusal::{Refusal, Reply};
-use super::request::{Request, date};
+use super::refusal::quota;
+use super::request::Request;
 use crate::key::{KeyState, KmsKey, Material, Rotation};
 
 const ON_DEMAND_MAX: usize = 25;
 
 impl Request<'_> {
     fn rotatable_key(&self) -> Result<Stored<KmsKey>, Refusal> {
-        self.enabled_key(&self.key_by_id("KeyId")?.id)
+        self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)
     }
 
     pub(super) async fn enable_rotation(&self) -> Reply {
         let days = self
-            .number("RotationPeriodInDays", 90..=2_560)?
+            .input
+            .rotation_period_in_days
+            .within(90..=2_560)?
             .unwrap_or(365);
         let stored = self.rotatable_key()?;
         // A tool that repeats this call must not put the rotation off for ever.
@@ -56,7 +59,7 @@ impl Request<'_> {
             .iter()
             .filter(|material| material.is_on_demand);
         if earlier.count() >= ON_DEMAND_MAX {
-            return Err(Refusal::Quota(ON_DEMAND_MAX, "rotations on demand"));
+            return Err(quota(ON_DEMAND_MAX, "rotations on demand"));
         }
         let material = Material {
             is_on_demand: true,
@@ -68,7 +71,7 @@ impl Request<'_> {
     }
 
     pub(super) fn list_rotations(&self) -> Reply {
-        self.only("IncludeKeyMaterial", "ROTATIONS_ONLY")?;
+        self.input.include_key_material.only("ROTATIONS_ONLY")?;
         let key = self.key()?.record;
         let entry = |(generation, material): (usize, &Material)| {
             let shown = json!({

@@ -2,19 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use http::{HeaderMap, Response, StatusCode};
+use http::StatusCode;
+use quorate_wire::access::Need;
+use quorate_wire::error::bad;
+use quorate_wire::frame::{Api, Codes, Format, Member, Output, Parsed, Refusal, Reply, require};
 use serde_json::{Map, Value};
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::access::{Depth, Effect, Needs, Operation};
-use quorate_wire::error::FrontDoorError;
-use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{Answer, Call, Service, Side};
+use quorate_wire::service::{Call, Side};
 
-use super::refusal::{Refusal, Reply};
 use super::request::Request;
+use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
 use crate::names::find;
 
@@ -25,14 +24,6 @@ const BODY_BYTES_MAX: usize = 256 << 10;
 pub struct KmsService {
     regions: BTreeMap<RegionName, Catalog>,
     is_forwarded: bool,
-}
-
-fn operation(headers: &HeaderMap) -> Option<&str> {
-    headers
-        .get("x-amz-target")?
-        .to_str()
-        .ok()?
-        .strip_prefix("TrentService.")
 }
 
 impl KmsService {
@@ -48,26 +39,23 @@ impl KmsService {
     }
 
     /// As `read`, with a view that is up to date: no gateway uses a key that another one has disabled.
-    async fn read_fresh<'a>(&'a self, call: &'a Call) -> Result<Request<'a>, Refusal> {
-        let request = self.read(call)?;
+    async fn read_fresh<'a>(
+        &'a self,
+        parsed: &'a Parsed<'a, Self>,
+    ) -> Result<Request<'a>, Refusal> {
+        let request = self.read(parsed)?;
         request.catalog.read::<KmsKey>("").await?;
         Ok(request)
     }
 
-    fn read<'a>(&'a self, call: &'a Call) -> Result<Request<'a>, Refusal> {
-        if call.body.len() > BODY_BYTES_MAX {
-            return Err(Refusal::Invalid(format!(
-                "A request has at most {BODY_BYTES_MAX} bytes."
-            )));
-        }
-        let body: Map<String, Value> = serde_json::from_slice(&call.body)
-            .map_err(|_| Refusal::Invalid("The body is not a JSON object.".into()))?;
+    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
+        let call = parsed.call;
         let unserved = || Refusal::Invalid(format!("This gateway does not serve {}.", call.region));
         Ok(Request {
             call,
-            operation: operation(&call.headers).unwrap_or_default(),
+            operation: parsed.operation,
             catalog: self.regions.get(&call.region).ok_or_else(unserved)?,
-            body: body.into(),
+            input: &parsed.input,
             is_forwarded: self.is_forwarded,
         })
     }
@@ -75,128 +63,96 @@ impl KmsService {
 
 async fn dispatch(request: Request<'_>) -> Reply {
     match request.operation {
-        "CreateKey" => request.create_key().await,
-        "DescribeKey" => request.describe_key(),
-        "ListKeys" => request.page("Keys", request.key_entries()?),
-        "UpdateKeyDescription" => request.update_description().await,
-        "EnableKey" => request.set_state(KeyState::Enabled).await,
-        "DisableKey" => request.set_state(KeyState::Disabled).await,
-        "ScheduleKeyDeletion" => request.schedule_deletion().await,
-        "CancelKeyDeletion" => request.cancel_deletion().await,
-        "EnableKeyRotation" => request.enable_rotation().await,
-        "DisableKeyRotation" => request.disable_rotation().await,
-        "GetKeyRotationStatus" => request.rotation_status(),
-        "RotateKeyOnDemand" => request.rotate().await,
-        "ListKeyRotations" => request.list_rotations(),
-        "PutKeyPolicy" => request.put_policy().await,
-        "GetKeyPolicy" => request.get_policy(),
-        "ListKeyPolicies" => request.list_policies(),
-        "CreateGrant" => request.create_grant().await,
-        "ListGrants" => request.list_grants(),
-        "RevokeGrant" | "RetireGrant" => request.end_grant().await,
-        "TagResource" => request.tag().await,
-        "UntagResource" => request.untag().await,
-        "ListResourceTags" => request.list_tags(),
-        "CreateAlias" => request.create_alias().await,
-        "UpdateAlias" => request.update_alias().await,
-        "DeleteAlias" => request.delete_alias().await,
-        "ListAliases" => request.list_aliases(),
-        "Encrypt" => request.encrypt(),
-        "Decrypt" => request.decrypt(),
-        "ReEncrypt" => request.re_encrypt(),
-        "GenerateDataKey" => request.generate_data_key(true),
-        "GenerateDataKeyWithoutPlaintext" => request.generate_data_key(false),
-        "GenerateRandom" => request.generate_random(),
-        other => Err(Refusal::NotOffered(other.to_owned())),
+        Op::CreateKey => request.create_key().await,
+        Op::DescribeKey => request.describe_key(),
+        Op::ListKeys => request.page("Keys", request.key_entries()?),
+        Op::UpdateKeyDescription => request.update_description().await,
+        Op::EnableKey => request.set_state(KeyState::Enabled).await,
+        Op::DisableKey => request.set_state(KeyState::Disabled).await,
+        Op::ScheduleKeyDeletion => request.schedule_deletion().await,
+        Op::CancelKeyDeletion => request.cancel_deletion().await,
+        Op::EnableKeyRotation => request.enable_rotation().await,
+        Op::DisableKeyRotation => request.disable_rotation().await,
+        Op::GetKeyRotationStatus => request.rotation_status(),
+        Op::RotateKeyOnDemand => request.rotate().await,
+        Op::ListKeyRotations => request.list_rotations(),
+        Op::PutKeyPolicy => request.put_policy().await,
+        Op::GetKeyPolicy => request.get_policy(),
+        Op::ListKeyPolicies => request.list_policies(),
+        Op::CreateGrant => request.create_grant().await,
+        Op::ListGrants => request.list_grants(),
+        Op::RevokeGrant | Op::RetireGrant => request.end_grant().await,
+        Op::TagResource | Op::UntagResource => request.change_tags().await,
+        Op::ListResourceTags => request.list_tags(),
+        Op::CreateAlias => request.create_alias().await,
+        Op::UpdateAlias => request.update_alias().await,
+        Op::DeleteAlias => request.delete_alias().await,
+        Op::ListAliases => request.list_aliases(),
+        Op::Encrypt => request.encrypt(),
+        Op::Decrypt => request.decrypt(),
+        Op::ReEncrypt => request.re_encrypt(),
+        Op::GenerateDataKey => request.generate_data_key(true),
+        Op::GenerateDataKeyWithoutPlaintext => request.generate_data_key(false),
+        Op::GenerateRandom => request.generate_random(),
     }
 }
 
 /// New keys are made at the other endpoint, whose services need them. Keys from before KMS was forwarded stay here.
 fn side(request: &Request<'_>) -> Result<Side, Refusal> {
-    let members = ["KeyId", "TargetKeyId", "AliasName"];
-    for name in members
-        .iter()
-        .filter_map(|member| request.body[member].as_str())
-    {
+    let input = request.input;
+    let members = [&input.key_id, &input.target_key_id, &input.alias_name];
+    for name in members.into_iter().filter_map(Member::text) {
         // Terraform compares a table's key with this answer.
-        let is_of_tables = request.operation == "DescribeKey"
+        let is_of_tables = request.operation == Op::DescribeKey
             && request.arn_of(name) == request.arn("alias/aws/dynamodb");
         if is_of_tables || find::<KmsKey>(request.view(), name)?.is_some() {
             return Ok(Side::Here);
         }
     }
-    let is_first_page = request.is_joined() && request.body["Marker"].is_null();
+    let is_first_page = request.is_joined() && input.marker.get().is_none();
     Ok(match request.operation {
-        "ListKeys" if is_first_page => Side::Both("Keys"),
-        "ListAliases" if is_first_page => Side::Both("Aliases"),
+        Op::ListKeys if is_first_page => Side::Both("Keys"),
+        Op::ListAliases if is_first_page => Side::Both("Aliases"),
         _ if request.ciphertexts_key().is_ok() || request.named_grant().is_ok() => Side::Here,
         _ => Side::There,
     })
 }
 
-fn drop_nulls(value: &mut Value) {
-    match value {
-        Value::Object(members) => {
-            members.retain(|_, member| !member.is_null());
-            members.values_mut().for_each(drop_nulls);
-        }
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
-        _ => {}
-    }
-}
+impl Api for KmsService {
+    const SIGNING_NAME: &'static str = "kms";
+    const TARGET: Option<&'static str> = Some("TrentService.");
+    const FORMAT: Format = Format::Json;
+    const CODES: Codes = Codes {
+        bad_token: bad("InvalidMarkerException"),
+        not_found: bad("NotFoundException"),
+        conflict: bad("AlreadyExistsException"),
+        not_offered: bad("UnsupportedOperationException"),
+        unavailable: (StatusCode::INTERNAL_SERVER_ERROR, "KMSInternalException"),
+        ..Codes::with_invalid("ValidationException")
+    };
+    type Op = Op;
+    type Input = Input;
 
-impl Service for KmsService {
-    fn signing_name(&self) -> &'static str {
-        "kms"
+    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+        require(call.body.len() <= BODY_BYTES_MAX, || {
+            format!("A request has at most {BODY_BYTES_MAX} bytes.")
+        })?;
+        Self::FORMAT.decode(call)
     }
 
-    fn recognises(&self, headers: &HeaderMap) -> bool {
-        operation(headers).is_some()
-    }
-
-    fn side(&self, call: &Call) -> Side {
+    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
         // The other endpoint may know a region that we do not. An error of our catalog comes again in the call.
-        self.read(call)
+        self.read(parsed)
             .map_or(Side::There, |request| side(&request).unwrap_or(Side::Here))
     }
 
-    fn operation(&self, call: &Call) -> Option<Operation> {
-        let name = operation(&call.headers)?;
-        // Their parameters are users' data or key material, also in those that are forwarded.
-        let has_data = |verbs: &[&str]| verbs.iter().any(|verb| name.starts_with(verb));
-        Some(
-            match has_data(&[
-                "Decrypt",
-                "Derive",
-                "Encrypt",
-                "Generate",
-                "ReEncrypt",
-                "Sign",
-                "Verify",
-            ]) {
-                true => Operation::new(name, Effect::DataRead),
-                false => Operation::named(name),
-            },
-        )
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        self.read_fresh(parsed).await?.needs()
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
-        Box::pin(async move { Ok(self.read_fresh(call).await?.needs()?) })
-    }
-
-    fn call(&self, call: Call) -> Answer<'_> {
-        Box::pin(async move {
-            match retry(|| async { dispatch(self.read_fresh(&call).await?).await }).await {
-                Ok(mut answer) => {
-                    drop_nulls(&mut answer);
-                    Protocol::Json.structure(StatusCode::OK, &answer)
-                }
-                Err(refusal) => self.refuse(&call.request_id, &refusal.into()),
-            }
-        })
-    }
-
-    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        Protocol::Json.error(request_id, error)
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        retry(|| async { dispatch(self.read_fresh(parsed).await?).await })
+            .await
+            .map(Output::Json)
     }
 }

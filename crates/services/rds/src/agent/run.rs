@@ -23,7 +23,6 @@ impl AgentHost {
         crate::agent::logs::route(self, router);
         crate::agent::reports::route(self, router);
         crate::agent::log_check::route(self, router);
-        crate::regions::route(&self.catalog, &self.links, self.issuer.clone(), router);
     }
 
     fn copy_folder(&self, resource_id: &str) -> PathBuf {

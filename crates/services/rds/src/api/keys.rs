@@ -1,7 +1,6 @@
 //! The KMS keys that requests name, and those of the resources that they read.
 
-use quorate_kms::{KeyError, Via, bind, require_usable};
-use quorate_wire::access::Need;
+use quorate_kms::{KeyError, bind, require_usable};
 
 use crate::api::context::Context;
 use crate::api::error::{RdsError, Result};
@@ -21,24 +20,6 @@ impl Context<'_> {
     /// The request's `KmsKeyId`, as an ARN.
     pub(crate) fn storage_key(&self) -> Result<Option<String>> {
         Ok(self.bound_key("KmsKeyId")?.map(|key| key_arn(self, &key)))
-    }
-
-    /// Adds the caller's needs on the keys that the request names. An action without a rule keeps having none.
-    pub(crate) fn with_key_needs(&self, mut needs: Vec<Need>) -> Result<Vec<Need>> {
-        if !needs.is_empty() {
-            let via = Via {
-                service: "rds",
-                context: &[],
-            };
-            for member in ["KmsKeyId", "MasterUserSecretKmsKeyId"] {
-                needs.extend(via.needs(
-                    self.catalog().view(),
-                    self.params.text(member),
-                    Via::ATTACH,
-                )?);
-            }
-        }
-        Ok(needs)
     }
 
     /// Refuses access to the data of a resource or a snapshot whose key is locked.

@@ -1,16 +1,13 @@
 //! Changes of a master password, and of the secret that keeps it.
 
-use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
+use quorate_secrets::{Secret, arn, new_id};
 use quorate_wire::xml::Element;
 
+use crate::api::recorded::key_arn;
 use crate::api::{Context, RdsError, Result, refused};
 use crate::catalogue::Program;
 use crate::model::PasswordVerifier;
-use crate::model::rotation_schedule::Schedule;
-use crate::model::secret::{Secret, SecretVersion, new_id};
-use crate::secrets::arn;
-use crate::secrets::rotated;
 
 /// A secret for something that is made with it.
 #[derive(Debug, Clone)]
@@ -33,18 +30,10 @@ impl NewSecret {
         if params.text("MasterUserPassword").is_some() {
             return Err(both());
         }
-        let now = UnixMillis::now();
+
         Ok(Some(NewSecret {
             id: new_id(kind),
-            record: Secret {
-                created_at: now,
-                changed_at: now,
-                key: context.bound_key("MasterUserSecretKmsKeyId")?,
-                username: username.to_owned(),
-                current: SecretVersion::random(),
-                previous: None,
-                schedule: Schedule::default(),
-            },
+            record: Secret::new(username, context.bound_key("MasterUserSecretKmsKeyId")?),
         }))
     }
 
@@ -80,7 +69,7 @@ pub(crate) struct MasterChange {
 #[derive(Debug, Clone)]
 enum Edit {
     Insert(NewSecret),
-    Rotate(Stored<Secret>, Secret),
+    Rotate(Stored<Secret>, Box<Secret>),
     Discard(String),
 }
 
@@ -129,11 +118,12 @@ impl MasterChange {
                     context.catalog().view(),
                     stored.record.key.as_deref(),
                 )?;
-                let (another, verifier) = rotated(&stored.record, program);
+                let another = stored.record.rotated();
+                let verifier = program.verifier(&another.current.password);
                 Ok(MasterChange {
                     verifier: Some(verifier),
                     secret: Some(id.clone()),
-                    edit: Some(Edit::Rotate(stored, another)),
+                    edit: Some(Edit::Rotate(stored, Box::new(another))),
                 })
             }
             Some(id) => Ok(MasterChange {
@@ -148,7 +138,7 @@ impl MasterChange {
         match &self.edit {
             None => txn,
             Some(Edit::Insert(new)) => NewSecret::insert(Some(new), txn),
-            Some(Edit::Rotate(stored, rotated)) => txn.replace(stored, rotated),
+            Some(Edit::Rotate(stored, rotated)) => txn.replace(stored, &**rotated),
             Some(Edit::Discard(id)) => txn.discard::<Secret>(id),
         }
     }
@@ -162,11 +152,31 @@ pub(crate) fn with_secret(
     is_changing: bool,
 ) -> Element {
     element.with_all(secret.map(|id| {
+        let view = context.catalog().view();
+        let read = view.read::<Secret>(id).and_then(|stored| {
+            let key = stored.and_then(|stored| stored.record.key);
+            Ok((quorate_kms::Lock::of(view, key.as_deref())?.is_some(), key))
+        });
+        // RDS cannot use a secret whose record it cannot read either.
+        let (is_impaired, key) = read.unwrap_or((true, None));
         Element::new("MasterUserSecret")
+            .field(
+                "KmsKeyId",
+                key_arn(
+                    context,
+                    key.as_deref().unwrap_or("alias/aws/secretsmanager"),
+                ),
+            )
             .field("SecretArn", arn(&context.region.name, context.account, id))
             .field(
                 "SecretStatus",
-                if is_changing { "rotating" } else { "active" },
+                if is_impaired {
+                    "impaired"
+                } else if is_changing {
+                    "rotating"
+                } else {
+                    "active"
+                },
             )
     }))
 }

@@ -25,6 +25,7 @@ mod maintenance;
 pub(crate) mod master_secret;
 pub mod members;
 mod migration;
+mod model;
 pub(crate) mod moment;
 pub(crate) mod option_group;
 pub(crate) mod parameter_group;
@@ -45,4 +46,5 @@ use error::{Reply, Result, invalid, refused};
 
 pub use error::RdsError;
 pub use region::RdsRegion;
+pub use rights::complete;
 pub use service::{RdsApi, RdsService};

@@ -19,6 +19,7 @@ pub struct RdsApi;
 impl QueryApi for RdsApi {
     const SIGNING_NAME: &'static str = "rds";
     const NAMESPACE: &'static str = "http://rds.amazonaws.com/doc/2014-10-31/";
+    type Op = super::model::Op;
     type Region = RdsRegion;
     type Error = RdsError;
 
@@ -31,9 +32,7 @@ impl QueryApi for RdsApi {
     }
 
     async fn needs(asked: Asked<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
-        let context = context(asked);
-        let needs = rights::needs(&context, depth).await?;
-        context.with_key_needs(needs)
+        rights::needs(&context(asked), depth).await
     }
 
     fn wire(error: &RdsError) -> (StatusCode, &'static str) {

@@ -9,11 +9,11 @@ use quorate_archive::{ArchiveError, ObjectName};
 use quorate_backup::Manifest;
 use quorate_base::{Arn, RegionName, UnixMillis};
 use quorate_control::{Record, Txn};
-use quorate_neighbours::Neighbour;
+use quorate_neighbours::{Neighbour, NeighbourError};
 use quorate_seal::ScratchFile;
 
 use super::envoy::{Envoy, EnvoyError};
-use super::messages::{arn_in, for_this_region};
+use super::messages::{FIND, Wanted, arn_in, for_this_region};
 use crate::clusters::model::ClusterSnapshot;
 use crate::events::{ResourceOwner, instance_snapshot_event, snapshot_event};
 use crate::model::{Event, EventCategory, Snapshot, SnapshotObject, SnapshotStatus, resource_id};
@@ -82,43 +82,49 @@ type Teller = fn(UnixMillis, &ResourceOwner, &str, &str, EventCategory) -> (Stri
 /// A snapshot of an instance or of a cluster.
 pub(super) trait Copied: Record {
     const TELL: Teller;
+    const WANTED: fn(String) -> Wanted;
 
     fn status(&mut self) -> &mut SnapshotStatus;
 
-    /// Its source's ARN, its own object, and the reader of that if it is a manifest.
-    fn way(&self, envoy: &Envoy) -> Option<(&str, &str, Option<MoveManifest>)>;
+    /// Its source's ARN.
+    fn source(&self) -> Option<&str>;
+
+    /// Its own object, and the reader of that if it is a manifest.
+    fn root(&self, of_clusters: MoveManifest) -> Option<(&str, Option<MoveManifest>)>;
 }
 
 impl Copied for Snapshot {
     const TELL: Teller = instance_snapshot_event;
+    const WANTED: fn(String) -> Wanted = Wanted::Snapshot;
 
     fn status(&mut self) -> &mut SnapshotStatus {
         &mut self.status
     }
 
-    fn way(&self, _: &Envoy) -> Option<(&str, &str, Option<MoveManifest>)> {
+    fn source(&self) -> Option<&str> {
+        self.copied_from.as_deref()
+    }
+
+    fn root(&self, _: MoveManifest) -> Option<(&str, Option<MoveManifest>)> {
         let object = self.object.as_ref()?;
-        Some((
-            self.copied_from.as_ref()?,
-            &object.name,
-            object.is_manifest().then_some(move_packs),
-        ))
+        Some((&object.name, object.is_manifest().then_some(move_packs)))
     }
 }
 
 impl Copied for ClusterSnapshot {
     const TELL: Teller = snapshot_event;
+    const WANTED: fn(String) -> Wanted = Wanted::ClusterSnapshot;
 
     fn status(&mut self) -> &mut SnapshotStatus {
         &mut self.status
     }
 
-    fn way(&self, envoy: &Envoy) -> Option<(&str, &str, Option<MoveManifest>)> {
-        Some((
-            self.copied_from.as_ref()?,
-            &self.image.as_ref()?.manifest,
-            Some(envoy.move_cluster_manifest),
-        ))
+    fn source(&self) -> Option<&str> {
+        self.copied_from.as_deref()
+    }
+
+    fn root(&self, of_clusters: MoveManifest) -> Option<(&str, Option<MoveManifest>)> {
+        Some((&self.image.as_ref()?.manifest, Some(of_clusters)))
     }
 }
 
@@ -138,14 +144,19 @@ impl Envoy {
             return Ok(());
         };
         let mut record = stored.record.clone();
-        let Some((source, object, reader)) = stored
+        let Some((source, (object, reader))) = stored
             .record
-            .way(self)
+            .source()
+            .zip(stored.record.root(self.move_cluster_manifest))
             .filter(|_| *record.status() == SnapshotStatus::Creating)
         else {
             return Ok(());
         };
-        let (status, message, category) = match self.copy_objects(source, object, reader).await {
+        let mut copied = self.copy_objects(source, object, reader).await;
+        if let Err(EnvoyError::Neighbour(NeighbourError::Failed(_))) = copied {
+            copied = self.ask_again::<S>(source).await.and(copied);
+        }
+        let (status, message, category) = match copied {
             Ok(()) => (
                 SnapshotStatus::Available,
                 format!("Finished copy of snapshot {source}"),
@@ -156,6 +167,7 @@ impl Envoy {
                 format!("The copy has failed: {error}"),
                 EventCategory::Failure,
             ),
+
             Err(error) => return Err(error),
         };
         *record.status() = status;
@@ -164,6 +176,19 @@ impl Envoy {
                 .replace(&stored, &record),
         )
         .await
+    }
+
+    /// A share ends during a long outage, and a copy from before an upgrade has none. The question opens it again.
+    async fn ask_again<S: Copied>(&self, source: &str) -> Result<(), EnvoyError> {
+        if let Ok(arn) = source.parse::<Arn>()
+            && let Some((_, id)) = arn.resource.split_once(':')
+        {
+            let found: Option<serde_json::Value> = Neighbour::new(&self.links, &arn.region)
+                .ask(FIND, &S::WANTED(id.to_owned()))
+                .await?;
+            found.ok_or_else(|| NeighbourError::Lost(format!("the snapshot {id} was deleted")))?;
+        }
+        Ok(())
     }
 
     async fn copy_objects(

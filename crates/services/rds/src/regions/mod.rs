@@ -10,6 +10,7 @@ mod messages;
 mod reception;
 mod relay;
 mod replicas;
+mod sharing;
 mod trust;
 
 pub use copies::MoveManifest;
@@ -18,4 +19,5 @@ pub use envoy::Envoy;
 pub(crate) use messages::{FIND, Found, Wanted, arn_in, for_this_region};
 pub use reception::route;
 pub use relay::Relay;
+pub use sharing::Reception;
 pub use trust::Trust;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Links, Stored, Txn, View};
 use quorate_kms::{KeyError, require_usable};
-use quorate_neighbours::{offer, offer_tunnels};
+use quorate_neighbours::{Shares, offer, offer_tunnels};
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Router;
 
@@ -16,7 +16,7 @@ use super::clusters::{cluster_of, without_seed};
 use super::messages::{
     ClusterSource, FIND, Found, LEAVE, News, Source, Upstream, VISIT, VISIT_CLUSTER, Visit, Wanted,
 };
-use super::{Trust, relay};
+use super::{Reception, Trust, relay};
 use crate::catalogue::Program;
 use crate::clusters::model::{Cluster, ClusterFollowing, ClusterSnapshot, Volume};
 use crate::model::{
@@ -24,10 +24,11 @@ use crate::model::{
 };
 
 /// Answers other regions.
-pub fn route(catalog: &Catalog, links: &Arc<Links>, issuer: EngineIssuer, router: &mut Router) {
-    let [finds, visits, cluster_visits, leaves, tunnels] = [catalog; 5].map(Catalog::clone);
-    offer(links, router, FIND, move |_, wanted| {
-        find(finds.clone(), wanted)
+pub fn route(node: &Reception, links: &Arc<Links>, issuer: EngineIssuer, router: &mut Router) {
+    let [finds, visits, cluster_visits] = [node; 3].map(Reception::clone);
+    let [leaves, tunnels] = [&node.catalog; 2].map(Catalog::clone);
+    offer(links, router, FIND, move |from, wanted| {
+        find(finds.clone(), from, wanted)
     });
     offer(links, router, VISIT, move |from, visit| {
         receive(visits.clone(), from, visit)
@@ -52,7 +53,8 @@ pub fn route(catalog: &Catalog, links: &Arc<Links>, issuer: EngineIssuer, router
     });
 }
 
-async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, KeyError> {
+async fn find(node: Reception, from: RegionName, wanted: Wanted) -> Result<Value, KeyError> {
+    let catalog = &node.catalog;
     Ok(match wanted {
         Wanted::Instance(id) => {
             let (instances, followers) = (
@@ -86,6 +88,7 @@ async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, KeyError> {
         Wanted::Snapshot(id) => match catalog.read::<Snapshot>(&id).await? {
             Some(Stored { record, .. }) => {
                 require_usable(catalog.view(), record.settings.recorded.key.as_deref())?;
+                node.share(&from, &record).await?;
                 json!(record)
             }
             None => Value::Null,
@@ -93,6 +96,7 @@ async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, KeyError> {
         Wanted::ClusterSnapshot(id) => match catalog.read::<ClusterSnapshot>(&id).await? {
             Some(Stored { record, .. }) => {
                 require_usable(catalog.view(), record.settings.recorded.key.as_deref())?;
+                node.share(&from, &record).await?;
                 json!(record)
             }
             None => Value::Null,
@@ -100,10 +104,11 @@ async fn find(catalog: Catalog, wanted: Wanted) -> Result<Value, KeyError> {
     })
 }
 
-async fn receive(catalog: Catalog, from: RegionName, visit: Visit) -> Result<News, CatalogError> {
+async fn receive(node: Reception, from: RegionName, visit: Visit) -> Result<News, CatalogError> {
+    let catalog = &node.catalog;
     let id = Follower::id(&from, &visit.id);
     let follower = Follower {
-        region: from,
+        region: from.clone(),
         ..visit.follower
     };
     let known = catalog.read::<Follower>(&id).await?;
@@ -125,37 +130,14 @@ async fn receive(catalog: Catalog, from: RegionName, visit: Visit) -> Result<New
             && stored.record.replica == follower.replica
     });
     if follower.replica.is_some() {
-        let seed = visit.seed.map(|seed| format!("seed:{seed}"));
-        for used in snapshots.extract_if(.., |stored| Some(&stored.id) != seed.as_ref()) {
-            if used.record.status != SnapshotStatus::Deleting {
-                txn = txn.replace(
-                    &used,
-                    &Snapshot {
-                        status: SnapshotStatus::Deleting,
-                        ..used.record.clone()
-                    },
-                );
-            }
-        }
-        if let Some(seed) = seed.filter(|_| snapshots.is_empty()) {
-            let of_source = Snapshot::of(
-                &source.id,
-                &source.record,
-                resource_id("dbsnapshot"),
-                UnixMillis::now(),
-            );
-            txn = txn.insert(
-                &seed,
-                &Snapshot {
-                    replica: follower.replica,
-                    ..of_source
-                },
-            );
-        }
+        txn = keep_seed(txn, &source, &follower, visit.seed, &mut snapshots);
     } else {
         snapshots.retain(|stored| {
             stored.record.automated && stored.record.status == SnapshotStatus::Available
         });
+        Shares::of(catalog, &from)
+            .open_folder(InstanceBackup::folder(&follower.source))
+            .await?;
         chains.extend(
             catalog
                 .view()
@@ -166,6 +148,13 @@ async fn receive(catalog: Catalog, from: RegionName, visit: Visit) -> Result<New
     }
     if !txn.is_empty() {
         catalog.commit(txn).await?;
+    }
+    // A follower asks for an older snapshot when it needs it.
+    if let Some(newest) = snapshots
+        .iter()
+        .max_by_key(|stored| stored.record.created_at)
+    {
+        node.share(&from, &newest.record).await?;
     }
     let snapshots = snapshots
         .into_iter()
@@ -179,14 +168,53 @@ async fn receive(catalog: Catalog, from: RegionName, visit: Visit) -> Result<New
     })))
 }
 
+/// Orders the seed that a replica waits for. Its earlier seeds leave `snapshots`, and are deleted.
+fn keep_seed(
+    mut txn: Txn,
+    source: &Stored<Instance>,
+    follower: &Follower,
+    seed: Option<String>,
+    snapshots: &mut Vec<Stored<Snapshot>>,
+) -> Txn {
+    let seed = seed.map(|seed| format!("seed:{seed}"));
+    for used in snapshots.extract_if(.., |stored| Some(&stored.id) != seed.as_ref()) {
+        if used.record.status != SnapshotStatus::Deleting {
+            txn = txn.replace(
+                &used,
+                &Snapshot {
+                    status: SnapshotStatus::Deleting,
+                    ..used.record.clone()
+                },
+            );
+        }
+    }
+    if let Some(seed) = seed.filter(|_| snapshots.is_empty()) {
+        let of_source = Snapshot::of(
+            &source.id,
+            &source.record,
+            resource_id("dbsnapshot"),
+            UnixMillis::now(),
+        );
+        txn = txn.insert(
+            &seed,
+            &Snapshot {
+                replica: follower.replica.clone(),
+                ..of_source
+            },
+        );
+    }
+    txn
+}
+
 async fn receive_for_cluster(
-    catalog: Catalog,
+    node: Reception,
     from: RegionName,
     visit: Visit,
 ) -> Result<Option<ClusterSource>, CatalogError> {
+    let catalog = &node.catalog;
     let id = Follower::id(&from, &visit.id);
     let follower = Follower {
-        region: from,
+        region: from.clone(),
         ..visit.follower
     };
     let known = catalog.read::<Follower>(&id).await?;
@@ -210,6 +238,9 @@ async fn receive_for_cluster(
     }
     if !txn.is_empty() {
         catalog.commit(txn).await?;
+    }
+    if let Some(seed) = &seed {
+        node.share(&from, &seed.record).await?;
     }
     Ok(Some(ClusterSource {
         name: source.id,

@@ -2,13 +2,15 @@
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
+use quorate_base::UnixMillis;
+use quorate_secrets::{SecretsController, SecretsService};
 use serde_json::{Value, json};
 
 use quorate_wire::service::{Call, Service};
 
 use crate::api::tests::world::World;
 use crate::model::{Instance, Secret};
-use crate::secrets::SecretsService;
+use crate::secrets::MasterPasswords;
 
 const CREATE: &str = "Action=CreateDBInstance&DBInstanceClass=db.t3.micro&Engine=postgres&MasterUsername=app\
                       &AllocatedStorage=20&DBInstanceIdentifier=one&ManageMasterUserPassword=true";
@@ -17,7 +19,11 @@ const MODIFY: &str = "Action=ModifyDBInstance&DBInstanceIdentifier=one";
 const ARN: &str = "DBInstance/MasterUserSecret/SecretArn";
 
 async fn call(world: &World, operation: &str, body: Value) -> (u16, Value) {
-    let service = SecretsService::new([("us-east-1".parse().unwrap(), world.catalog.clone())]);
+    let service = SecretsService::new(
+        [("us-east-1".parse().unwrap(), world.catalog.clone())],
+        &MasterPasswords,
+        false,
+    );
     let target = HeaderValue::try_from(format!("secretsmanager.{operation}")).unwrap();
     let call = Call {
         region: "us-east-1".parse().unwrap(),
@@ -206,4 +212,44 @@ async fn a_users_secret_has_versions_and_a_recovery_window() {
             "{operation}"
         );
     }
+}
+
+const DAY_MS: u64 = 24 * 3_600_000;
+
+#[tokio::test]
+async fn a_password_is_changed_after_seven_days_once_its_owner_is_available() {
+    let world = World::new().await;
+    world
+        .ok(
+            "Action=CreateDBInstance&DBInstanceClass=db.t3.micro&Engine=postgres&MasterUsername=app\
+                 &AllocatedStorage=20&DBInstanceIdentifier=one&ManageMasterUserPassword=true",
+        )
+        .await;
+    let view = world.catalog.view();
+    let made = view.list::<Secret>().unwrap()[0].record.clone();
+    let after = |days: u64| UnixMillis(made.changed_at.0 + days * DAY_MS);
+    assert!(
+        SecretsController(&MasterPasswords)
+            .due(view, after(8))
+            .unwrap()
+            .is_empty(),
+        "it is being made"
+    );
+    world.settle("one").await;
+    assert!(
+        SecretsController(&MasterPasswords)
+            .due(view, after(6))
+            .unwrap()
+            .is_empty()
+    );
+    for plan in SecretsController(&MasterPasswords)
+        .due(view, after(7))
+        .unwrap()
+    {
+        world.catalog.commit(plan.txn).await.unwrap();
+    }
+    let rotated = &view.list::<Secret>().unwrap()[0].record;
+    assert_eq!(rotated.previous.as_ref(), Some(&made.current));
+    let instance = world.instance("one").await;
+    assert!(instance.pending.master_verifier.is_some() && instance.pending.apply_now);
 }

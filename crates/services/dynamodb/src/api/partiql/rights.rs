@@ -2,6 +2,7 @@
 
 use quorate_dynamo_lang::partiql::{KeyPlan, Naming, Returning, Select, Statement, named_item};
 use quorate_dynamo_lang::{Item, KeySchema};
+use quorate_wire::access::keys;
 use quorate_wire::access::{Depth, Need};
 
 use crate::api::context::Context;
@@ -117,7 +118,10 @@ fn describe_select(statement: &Select, keys: &KeySchema, touched: &mut Touched) 
     );
     touched.select(statement.columns.is_some(), statement.index.as_deref());
     let plan = select::plan(&statement.condition, keys);
-    touched.key("FullTableScan", matches!(plan, Ok(KeyPlan::Scan)));
+    touched.key(
+        keys::dynamodb::FullTableScan,
+        matches!(plan, Ok(KeyPlan::Scan)),
+    );
     match plan {
         Ok(KeyPlan::Items { keys, .. }) => touched.items = keys,
         Ok(KeyPlan::Partitions { queries, .. }) => touched

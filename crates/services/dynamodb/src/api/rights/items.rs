@@ -1,9 +1,11 @@
 //! The needs of operations on items. A batch has an action of its own, and each part of a transaction has that of its kind.
 
+use quorate_wire::access::keys;
+use quorate_wire::model::Operations;
 use serde::Deserialize;
 
 use quorate_dynamo_lang::{Condition, ConditionKind, Placeholders, Projection, Update};
-use quorate_wire::access::{Depth, Effect, Need, Operation};
+use quorate_wire::access::{Depth, Need};
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;
@@ -14,6 +16,7 @@ use crate::api::items::input::{
 };
 use crate::api::items::search::key_condition;
 use crate::api::items::source::Source;
+use crate::api::model::Op;
 use crate::api::partiql;
 use crate::api::rights::{Subject, Touched, tables};
 
@@ -29,56 +32,42 @@ struct Head {
     return_consumed_capacity: Option<String>,
 }
 
-pub(crate) fn operation(name: &str) -> Operation {
-    match name {
-        "GetItem" | "Query" | "Scan" | "BatchGetItem" | "TransactGetItems" | "GetRecords" => {
-            Operation::new(name, Effect::DataRead)
-        }
-        "PutItem"
-        | "UpdateItem"
-        | "DeleteItem"
-        | "BatchWriteItem"
-        | "TransactWriteItems"
-        | "ExecuteStatement"
-        | "BatchExecuteStatement"
-        | "ExecuteTransaction" => Operation::new(name, Effect::DataChange),
-        _ => Operation::named(name),
-    }
-}
-
 pub(crate) fn needs(
     context: &Context<'_>,
     body: &[u8],
     depth: Depth,
 ) -> Result<Vec<Need>, ApiError> {
+    let Some(operation) = Op::parse(context.operation) else {
+        return Ok(Vec::new());
+    };
     let (action, head) = (context.operation, read::<Head>(body)?);
     let table = Subject {
         action,
         table: head.table_name.as_deref(),
         index: None,
     };
-    let mut needs = match action {
-        "GetItem" => vec![table.need(context, depth, |_, touched| get(read(body)?, touched))?],
-        "PutItem" | "UpdateItem" | "DeleteItem" => {
+    let mut needs = match operation {
+        Op::GetItem => vec![table.need(context, depth, |_, touched| get(read(body)?, touched))?],
+        Op::PutItem | Op::UpdateItem | Op::DeleteItem => {
             vec![table.need(context, depth, |_, touched| write(read(body)?, touched))?]
         }
-        "Query" | "Scan" => {
+        Op::Query | Op::Scan => {
             let subject = Subject {
                 index: head.index_name.as_deref(),
                 ..table
             };
             vec![subject.need(context, depth, |source, touched| {
-                search(read(body)?, action == "Query", source, touched)
+                search(read(body)?, operation == Op::Query, source, touched)
             })?]
         }
-        "BatchGetItem" => batch_get(context, read(body)?, depth)?,
-        "BatchWriteItem" => batch_write(context, read(body)?, depth)?,
-        "TransactGetItems" => transact_get(context, read(body)?, depth)?,
-        "TransactWriteItems" => transact_write(context, read(body)?, depth)?,
-        "ExecuteStatement" | "BatchExecuteStatement" | "ExecuteTransaction" => {
+        Op::BatchGetItem => batch_get(context, read(body)?, depth)?,
+        Op::BatchWriteItem => batch_write(context, read(body)?, depth)?,
+        Op::TransactGetItems => transact_get(context, read(body)?, depth)?,
+        Op::TransactWriteItems => transact_write(context, read(body)?, depth)?,
+        Op::ExecuteStatement | Op::BatchExecuteStatement | Op::ExecuteTransaction => {
             partiql::rights::needs(context, body, depth)?
         }
-        _ => return tables::needs(context, body),
+        _ => return tables::needs(context, operation, body),
     };
     if !(1..=PARTS_MAX).contains(&needs.len()) {
         return Err(ApiError::validation(format!(
@@ -87,12 +76,12 @@ pub(crate) fn needs(
     }
     for need in needs.iter_mut().filter(|need| !need.keys.is_empty()) {
         let asked = head.return_consumed_capacity.as_deref().unwrap_or("NONE");
-        need.keys.push((
-            "dynamodb:ReturnConsumedCapacity".into(),
-            format!("{asked:.16}"),
-        ));
+        *need = std::mem::take(need).key(
+            keys::dynamodb::ReturnConsumedCapacity,
+            [format!("{asked:.16}")],
+        );
     }
-    Ok(needs)
+    super::kms::with_item_needs(context, needs)
 }
 
 fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {
@@ -191,7 +180,7 @@ fn search(
     }
     let is_projected = input.projection_expression.is_some() || input.attributes_to_get.is_some();
     match input.select {
-        Some(select) => touched.key("Select", select),
+        Some(select) => touched.key(keys::dynamodb::Select, select),
         None => touched.select(is_projected, input.index_name.as_deref()),
     }
     touched

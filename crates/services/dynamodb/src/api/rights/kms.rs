@@ -1,69 +1,81 @@
 //! The caller's needs on the KMS keys of tables.
 
-use serde_json::Value;
-
+use quorate_base::Arn;
+use quorate_control::{CatalogError, View};
 use quorate_kms::Via;
-use quorate_wire::access::{Effect, Need};
+use quorate_wire::access::Need;
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;
+use crate::model::TableRecord;
 
-/// The members that give a table a key.
-const SPECIFICATIONS: [&str; 3] = [
-    "/SSESpecification",
-    "/SSESpecificationOverride",
-    "/TableCreationParameters/SSESpecification",
-];
+/// A table as KMS's encryption context names it.
+pub(super) struct Encrypted<'a>([(&'a str, &'a str); 2]);
 
-/// Adds `kms:Decrypt` for each table whose items are used or whose key changes, and the rights to attach a key.
-pub(crate) fn with_key_needs(
+impl<'a> Encrypted<'a> {
+    pub(super) fn new(table: &'a str, account: &'a str) -> Encrypted<'a> {
+        Encrypted([
+            ("aws:dynamodb:tableName", table),
+            ("aws:dynamodb:subscriberId", account),
+        ])
+    }
+
+    pub(super) fn via(&self) -> Via<'_> {
+        Via {
+            service: "dynamodb",
+            context: &self.0,
+        }
+    }
+
+    /// The key's own region decides, also for a replica.
+    pub(super) fn decrypt(
+        &self,
+        view: &View,
+        table: &TableRecord,
+    ) -> Result<Vec<Need>, CatalogError> {
+        let own = self
+            .via()
+            .needs(view, table.sse_key_arn.as_deref(), &["Decrypt"])?;
+        let key = table
+            .sse_key_arn
+            .as_ref()
+            .filter(|_| own.is_empty())
+            .and_then(|arn| arn.parse::<Arn>().ok());
+        let Some(key) = key.filter(|key| key.resource.starts_with("key/")) else {
+            return Ok(own);
+        };
+        let others = table
+            .key_regions()
+            .into_iter()
+            .filter(|region| *region != key.region);
+        let arns = others.map(|region| Arn {
+            region,
+            ..key.clone()
+        });
+        Ok(arns
+            .map(|arn| self.via().foreign_need(&arn.to_string(), "Decrypt"))
+            .collect())
+    }
+}
+
+/// Adds `kms:Decrypt` for the table of each need.
+pub(super) fn with_item_needs(
     context: &Context<'_>,
-    body: &[u8],
     mut needs: Vec<Need>,
 ) -> Result<Vec<Need>, ApiError> {
-    let effect = super::operation(context.operation).effect;
-    let settings = match effect {
-        // The handler refuses a body that is no JSON.
-        Effect::Change if !needs.is_empty() => serde_json::from_slice(body).unwrap_or_default(),
-        _ => Value::Null,
-    };
-    let asked = || {
-        SPECIFICATIONS
-            .iter()
-            .filter(|_| !settings.is_null())
-            .filter_map(|path| settings.pointer(path))
-    };
-    let reads = matches!(effect, Effect::DataRead | Effect::DataChange)
-        || context.operation.ends_with("ToPointInTime");
-    if !reads && asked().next().is_none() {
-        return Ok(needs);
-    }
-    let (view, mut added, mut last) = (context.catalog().view(), Vec::new(), None);
+    let (mut added, mut last) = (Vec::new(), None);
     for name in needs
         .iter()
-        .filter(|need| need.action.starts_with("dynamodb:"))
         .filter_map(|need| need.resource.split('/').nth(1))
     {
-        if last.replace(name) == Some(name) {
-            continue;
-        }
-        let pairs = [
-            ("aws:dynamodb:tableName", name),
-            ("aws:dynamodb:subscriberId", context.account.as_str()),
-        ];
-        let via = Via {
-            service: "dynamodb",
-            context: &pairs,
-        };
-        if let Some(route) = context.region.calls.table(name)? {
-            added.extend(via.needs(
-                view,
-                route.table.record.sse_key_arn.as_deref(),
-                &["Decrypt"],
-            )?);
-        }
-        for specification in asked() {
-            added.extend(via.needs(view, specification["KMSMasterKeyId"].as_str(), Via::ATTACH)?);
+        if last.replace(name) != Some(name)
+            && let Some(route) = context.region.calls.table(name)?
+            && route.table.record.sse_key_arn.is_some()
+        {
+            added.extend(
+                Encrypted::new(name, context.account.as_str())
+                    .decrypt(context.catalog().view(), &route.table.record)?,
+            );
         }
     }
     needs.append(&mut added);

@@ -4,9 +4,10 @@
 
 mod items;
 mod kms;
+mod resource;
 mod subject;
 mod tables;
 
-pub(super) use items::{needs, operation};
-pub(super) use kms::with_key_needs;
+pub(super) use items::needs;
+pub use resource::complete;
 pub(super) use subject::{Subject, Touched};

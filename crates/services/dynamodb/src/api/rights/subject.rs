@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorate_wire::access::keys;
+use quorate_wire::access::keys::ConditionKey;
 
 use quorate_dynamo_lang::{AttributeValue, Item, Path};
 use quorate_wire::access::{Depth, Need};
@@ -13,7 +15,12 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::items::source::Source;
 
-const KEY_PARTS: [&str; 4] = ["First", "Second", "Third", "Fourth"];
+const KEY_PARTS: [ConditionKey; 4] = [
+    keys::dynamodb::FirstPartitionKeyValues,
+    keys::dynamodb::SecondPartitionKeyValues,
+    keys::dynamodb::ThirdPartitionKeyValues,
+    keys::dynamodb::FourthPartitionKeyValues,
+];
 
 /// One access to a table or an index.
 pub(crate) struct Subject<'a> {
@@ -29,8 +36,8 @@ pub(crate) struct Touched {
     /// Keys or whole items.
     pub(crate) items: Vec<Item>,
     pub(crate) attributes: BTreeSet<String>,
-    /// Further condition keys, without `dynamodb:`.
-    pub(crate) keys: Vec<(&'static str, String)>,
+    /// Further condition keys.
+    pub(crate) keys: Vec<(ConditionKey, String)>,
     /// Set if the request does not fit the schema. The reason would tell the schema to a caller without rights.
     pub(crate) is_unknown: bool,
 }
@@ -41,14 +48,14 @@ impl Touched {
             .extend(paths.into_iter().map(|path| path.attribute.clone()));
     }
 
-    pub(crate) fn key(&mut self, name: &'static str, value: impl ToString) {
+    pub(crate) fn key(&mut self, name: ConditionKey, value: impl ToString) {
         self.keys.push((name, value.to_string()));
     }
 
     /// `Select` has a value also where the request gives none. Otherwise a read of whole items would pass `…IfExists`.
     pub(crate) fn select(&mut self, is_projected: bool, index: Option<&str>) {
         self.key(
-            "Select",
+            keys::dynamodb::Select,
             match (is_projected, index) {
                 (true, _) => "SPECIFIC_ATTRIBUTES",
                 (false, Some(_)) => "ALL_PROJECTED_ATTRIBUTES",
@@ -64,7 +71,7 @@ impl Touched {
             .into_iter()
             .chain([values.unwrap_or("NONE")])
         {
-            self.key("ReturnValues", value);
+            self.key(keys::dynamodb::ReturnValues, value);
         }
     }
 }
@@ -104,13 +111,14 @@ impl Subject<'_> {
         {
             return Ok(need);
         }
+        need = need.resource_tags(&route.table.record.tags);
         let Ok(source) = Source::find(&route.table.record, self.index) else {
-            return Ok(need.with_unknown_keys());
+            return Ok(need.with_unknown_service_keys());
         };
         let mut touched = Touched::default();
         describe(&source, &mut touched)?;
         if touched.is_unknown {
-            return Ok(need.with_unknown_keys());
+            return Ok(need.with_unknown_service_keys());
         }
         for ((attribute, _), part) in source.keys.hash.iter().zip(KEY_PARTS) {
             let values = BTreeSet::from_iter(
@@ -119,26 +127,21 @@ impl Subject<'_> {
                     .iter()
                     .filter_map(|item| key_text(item.get(attribute)?)),
             );
-            need = need.key(&format!("dynamodb:{part}PartitionKeyValues"), &values);
+            need = need.key(part, &values);
             if part == KEY_PARTS[0] {
-                need = need.key("dynamodb:LeadingKeys", values);
+                need = need.key(keys::dynamodb::LeadingKeys, values);
             }
         }
         if context.operation.contains("Transact") {
-            touched.key("EnclosingOperation", context.operation);
+            touched.key(keys::dynamodb::EnclosingOperation, context.operation);
         }
         touched
             .attributes
             .extend(touched.items.into_iter().flat_map(Item::into_keys));
-        need.keys.extend(
-            touched
-                .keys
-                .into_iter()
-                .map(|(name, value)| (format!("dynamodb:{name}"), value)),
-        );
-        Ok(need
-            .key("dynamodb:Attributes", touched.attributes)
-            .resource_tags(&route.table.record.tags))
+        for (key, value) in touched.keys {
+            need = need.key(key, [value]);
+        }
+        Ok(need.key(keys::dynamodb::Attributes, touched.attributes))
     }
 }
 

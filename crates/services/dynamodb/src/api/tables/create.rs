@@ -166,6 +166,7 @@ impl<'j> Request<'j> {
             tags: rules::tags(self.tags.as_deref().unwrap_or_default())?,
             ttl: None,
             resource_policy: self.policy.map(rules::policy).transpose()?,
+            former_key_regions: Vec::new(),
             resource_policy_revision: u64::from(self.policy.is_some()),
             taps,
             filling: None,

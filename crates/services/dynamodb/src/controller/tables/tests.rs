@@ -46,6 +46,7 @@ fn table(status: TableStatus) -> TableRecord {
         tags: std::collections::BTreeMap::new(),
         ttl: None,
         resource_policy: None,
+        former_key_regions: Vec::new(),
         resource_policy_revision: 0,
         taps: Default::default(),
         filling: None,

@@ -53,7 +53,7 @@ pub(super) async fn administrator(enforcement: Enforcement) -> Client {
         .unwrap();
     let regions = vec![("us-east-1".parse().unwrap(), catalog)];
     Client {
-        gate: Gate::start(regions, enforcement, false),
+        gate: Gate::start(regions, enforcement, false, None),
         key: "AKIAFAKE".into(),
         token: None,
     }

@@ -41,6 +41,7 @@ pub(in crate::api::tables) async fn import(
             table_name: name.to_owned(),
             table: table.clone(),
             format: format.clone(),
+            scope: context.scope.cloned(),
             compression,
         };
         asked.transfer(

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_wire::frame::{Refusal, by_position, date, require};
 use rand::distr::{Alphanumeric, SampleString};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -11,9 +11,10 @@ use quorate_base::UnixMillis;
 use quorate_control::{Record, Stored, Txn};
 use quorate_kms::{bind, require_usable};
 
-use crate::model::secret::SecretVersion;
-use crate::secrets::service::{Asked, CURRENT, PREVIOUS};
-use crate::secrets::wire::{Refusal, date};
+use super::refusal;
+use super::service::{CURRENT, PREVIOUS, Request};
+use crate::api::model::Op;
+use crate::managed::SecretVersion;
 
 /// Every process of a region holds a copy of the catalog.
 const SECRETS_MAX: usize = 1_000;
@@ -23,12 +24,12 @@ const VALUE_BYTES_MAX: usize = 65_536;
 
 /// A secret. Id in the catalog: its name.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct OwnSecret {
+pub(crate) struct OwnSecret {
     /// The end of its ARN.
     suffix: String,
     created_at: UnixMillis,
     changed_at: UnixMillis,
-    pub(super) goes_at: Option<UnixMillis>,
+    pub(crate) goes_at: Option<UnixMillis>,
     description: Option<String>,
     /// As the user named it.
     key: Option<String>,
@@ -54,12 +55,6 @@ impl Record for OwnSecret {
     const VERSION: u32 = 1;
 }
 
-fn require(holds: bool, why: &str) -> Result<(), Refusal> {
-    holds
-        .then_some(())
-        .ok_or_else(|| Refusal::new("InvalidParameterException", why))
-}
-
 impl OwnSecret {
     fn stages_of(&self, version: &str) -> Vec<&String> {
         self.stages
@@ -82,16 +77,16 @@ impl OwnSecret {
         let why =
             "You can't perform this operation on the secret because it was marked for deletion.";
         self.goes_at.map_or(Ok(()), |_| {
-            Err(Refusal::new("InvalidRequestException", why))
+            Err(Refusal::coded("InvalidRequestException", why))
         })
     }
 }
 
-impl Asked<'_> {
+impl Request<'_> {
     /// The secret that the request names, if it is a user's.
     pub(super) fn own(&self) -> Result<Option<Stored<OwnSecret>>, Refusal> {
         let (asked, view) = (
-            self.text("SecretId").unwrap_or_default(),
+            self.input.secret_id.text().unwrap_or_default(),
             self.catalog.view(),
         );
         let Some(rest) = asked.strip_prefix(&self.arn("")) else {
@@ -106,37 +101,41 @@ impl Asked<'_> {
 
     pub(super) async fn answer_own(
         &self,
-        operation: &str,
+        operation: Op,
         stored: &Stored<OwnSecret>,
     ) -> Result<Value, Refusal> {
         let (name, mut secret) = (&stored.id, stored.record.clone());
         let answer = match operation {
-            "GetSecretValue" => return Ok(self.signed(name, &secret, self.own_value(&secret)?)),
-            "DescribeSecret" => return Ok(self.own_entry(stored, "VersionIdsToStages")),
-            "GetResourcePolicy" => return Ok(self.signed(name, &secret, json!({}))),
-            "ListSecretVersionIds" => {
+            Op::GetSecretValue => return Ok(self.signed(name, &secret, self.own_value(&secret)?)),
+            Op::DescribeSecret => return Ok(self.own_entry(stored, "VersionIdsToStages")),
+            Op::GetResourcePolicy => return Ok(self.signed(name, &secret, json!({}))),
+            Op::ListSecretVersionIds => {
                 let versions = secret.versions.iter().map(|(id, it)| json!({ "VersionId": id, "VersionStages": secret.stages_of(id), "CreatedDate": date(it.created_at) }));
+                let (page, next) = self.pager()?.cut(by_position(versions));
                 return Ok(self.signed(
                     name,
                     &secret,
-                    json!({ "Versions": Vec::from_iter(versions) }),
+                    json!({ "Versions": page, "NextToken": next }),
                 ));
             }
-            "PutSecretValue" | "UpdateSecret" | "TagResource" | "UntagResource" => {
+            Op::PutSecretValue | Op::UpdateSecret | Op::TagResource | Op::UntagResource => {
                 self.change(&mut secret)?
             }
-            "UpdateSecretVersionStage" => self.change_stage(&mut secret)?,
-            "RestoreSecret" => {
+            Op::UpdateSecretVersionStage => self.change_stage(&mut secret)?,
+            Op::RestoreSecret => {
                 secret.goes_at = None;
                 json!({})
             }
-            "DeleteSecret" => {
-                let days = self.member("RecoveryWindowInDays")?.unwrap_or(30_u64);
-                require(
-                    (7..=30).contains(&days),
-                    "RecoveryWindowInDays value must be between 7 and 30 days (inclusive).",
-                )?;
-                if self.member("ForceDeleteWithoutRecovery")? == Some(true) {
+            Op::DeleteSecret => {
+                let days = self
+                    .input
+                    .recovery_window_in_days
+                    .parse()?
+                    .unwrap_or(30_u64);
+                require((7..=30).contains(&days), || {
+                    "RecoveryWindowInDays value must be between 7 and 30 days (inclusive).".into()
+                })?;
+                if self.input.force_delete_without_recovery.is_true() {
                     self.catalog.commit(Txn::new().remove(stored)).await?;
                     return Ok(self.signed(
                         name,
@@ -146,7 +145,7 @@ impl Asked<'_> {
                 }
                 json!({ "DeletionDate": date(*secret.goes_at.get_or_insert(UnixMillis(UnixMillis::now().0 + days * 86_400_000))) })
             }
-            other => return Err(Refusal::not_offered(other)),
+            other => return Err(refusal::not_offered(other)),
         };
         self.catalog
             .commit(Txn::new().replace(stored, settled(&mut secret)?))
@@ -155,41 +154,35 @@ impl Asked<'_> {
     }
 
     pub(super) async fn create(&self) -> Result<Value, Refusal> {
-        let name = self.text("Name").unwrap_or_default();
+        let name = self.input.name.text().unwrap_or_default();
         let is_name = (1..=512).contains(&name.len())
             && name
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || "/_+=.@-".contains(c));
-        require(
-            is_name,
-            "Invalid name. Must be a valid name containing alphanumeric characters, or any of the following: -/_+=.@",
-        )?;
-        require(
-            self.member::<Vec<Value>>("AddReplicaRegions")?
-                .unwrap_or_default()
-                .is_empty(),
-            "Replicas of secrets are not offered.",
-        )?;
+        require(is_name, || {
+            "Invalid name. Must be a valid name containing alphanumeric characters, or any of the following: -/_+=.@".into()
+        })?;
+
         let all = self.catalog.list::<OwnSecret>().await?;
         if let Some(Stored { record, .. }) = all.iter().find(|stored| stored.id == name) {
             record.require_live()?;
             // An SDK repeats a call whose answer was lost.
             if self
-                .text("ClientRequestToken")
+                .input
+                .client_request_token
+                .text()
                 .is_some_and(|token| record.versions.contains_key(token))
             {
                 return Ok(self.signed(name, record, self.change(&mut record.clone())?));
             }
-            return Err(Refusal::new(
-                "ResourceExistsException",
-                format!("The operation failed because the secret {name} already exists."),
-            ));
+            return Err(Refusal::Conflict(format!(
+                "The operation failed because the secret {name} already exists."
+            )));
         }
         if all.len() >= SECRETS_MAX {
-            return Err(Refusal::new(
-                "LimitExceededException",
-                format!("A region has at most {SECRETS_MAX} secrets."),
-            ));
+            return Err(Refusal::Quota(format!(
+                "A region has at most {SECRETS_MAX} secrets."
+            )));
         }
         let mut secret = OwnSecret {
             suffix: Alphanumeric.sample_string(&mut rand::rng(), 6),
@@ -206,20 +199,17 @@ impl Asked<'_> {
     /// Takes in whichever of description, key, tags and value the request has.
     fn change(&self, secret: &mut OwnSecret) -> Result<Value, Refusal> {
         secret.require_live()?;
-        secret.description = self.member("Description")?.or(secret.description.take());
+        secret.description = self
+            .input
+            .description
+            .cloned()
+            .or(secret.description.take());
         self.change_key(secret)?;
-        for mut tag in self
-            .member::<Vec<BTreeMap<String, String>>>("Tags")?
-            .unwrap_or_default()
-        {
-            secret.tags.insert(
-                tag.remove("Key").unwrap_or_default(),
-                tag.remove("Value").unwrap_or_default(),
-            );
-        }
-        let removed: Vec<String> = self.member("TagKeys")?.unwrap_or_default();
-        secret.tags.retain(|key, _| !removed.contains(key));
-        let (member, value, bytes) = match (self.text("SecretString"), self.text("SecretBinary")) {
+        secret.tags = self.tag_change()?.apply(&secret.tags)?;
+        let (member, value, bytes) = match (
+            self.input.secret_string.text(),
+            self.input.secret_binary.text(),
+        ) {
             (None, None) => return Ok(json!({})),
             (Some(text), None) => ("SecretString", text, text.len()),
             (None, Some(base64)) => (
@@ -228,27 +218,28 @@ impl Asked<'_> {
                 base64.trim_end_matches('=').len() * 3 / 4,
             ),
             _ => {
-                return Err(Refusal::new(
-                    "InvalidParameterException",
-                    "You can't specify both a binary secret value and a string secret value.",
+                return Err(Refusal::Invalid(
+                    "You can't specify both a binary secret value and a string secret value."
+                        .into(),
                 ));
             }
         };
         require_usable(self.catalog.view(), secret.bound_key.as_deref())
-            .map_err(Refusal::of_encryption)?;
-        require(
-            bytes <= VALUE_BYTES_MAX,
-            "A secret's value has at most 65536 bytes.",
-        )?;
+            .map_err(refusal::of_encryption)?;
+        require(bytes <= VALUE_BYTES_MAX, || {
+            "A secret's value has at most 65536 bytes.".into()
+        })?;
         let id = self
-            .member("ClientRequestToken")?
+            .input
+            .client_request_token
+            .cloned()
             .unwrap_or_else(|| SecretVersion::random().id);
         match secret.versions.get(&id) {
             Some(known) if known.value == value => {}
             Some(_) => {
-                return Err(Refusal::new(
-                    "ResourceExistsException",
-                    "You can't modify an existing version, you can only create a new version.",
+                return Err(Refusal::Conflict(
+                    "You can't modify an existing version, you can only create a new version."
+                        .into(),
                 ));
             }
             None => {
@@ -260,7 +251,8 @@ impl Asked<'_> {
                         value: value.to_owned(),
                     },
                 );
-                let mut stages: Vec<String> = self.member("VersionStages")?.unwrap_or_default();
+                let mut stages: Vec<String> =
+                    self.input.version_stages.cloned().unwrap_or_default();
                 if stages.is_empty() || secret.stages.is_empty() {
                     stages.push(CURRENT.to_owned());
                 }
@@ -273,11 +265,11 @@ impl Asked<'_> {
     }
 
     fn change_key(&self, secret: &mut OwnSecret) -> Result<(), Refusal> {
-        if let Some(name) = self.member::<String>("KmsKeyId")? {
+        if let Some(name) = self.input.kms_key_id.cloned() {
             require_usable(self.catalog.view(), secret.bound_key.as_deref())
-                .map_err(Refusal::of_decryption)?;
+                .map_err(refusal::of_decryption)?;
             secret.bound_key =
-                Some(bind(self.catalog.view(), &name).map_err(Refusal::of_encryption)?);
+                Some(bind(self.catalog.view(), &name).map_err(refusal::of_encryption)?);
             secret.key = Some(name);
         }
         Ok(())
@@ -286,21 +278,20 @@ impl Asked<'_> {
     fn change_stage(&self, secret: &mut OwnSecret) -> Result<Value, Refusal> {
         secret.require_live()?;
         let (stage, to) = (
-            self.text("VersionStage").unwrap_or_default(),
-            self.text("MoveToVersionId"),
+            self.input.version_stage.text().unwrap_or_default(),
+            self.input.move_to_version_id.text(),
         );
         let holder = secret.stages.get(stage).map(String::as_str);
         require(
-            holder == self.text("RemoveFromVersionId") || holder == to,
-            "RemoveFromVersionId must name the version that has the staging label.",
+            holder == self.input.remove_from_version_id.text() || holder == to,
+            || "RemoveFromVersionId must name the version that has the staging label.".into(),
         )?;
-        require(
-            to.is_some() || stage != CURRENT,
-            "You can only move staging label AWSCURRENT to a different secret version.",
-        )?;
+        require(to.is_some() || stage != CURRENT, || {
+            "You can only move staging label AWSCURRENT to a different secret version.".into()
+        })?;
         match to {
             Some(to) if secret.versions.contains_key(to) => secret.move_stage(stage, to),
-            Some(_) => return Err(Refusal::no_version()),
+            Some(_) => return Err(refusal::no_version()),
             None => drop(secret.stages.remove(stage)),
         }
         Ok(json!({}))
@@ -309,8 +300,11 @@ impl Asked<'_> {
     fn own_value(&self, secret: &OwnSecret) -> Result<Value, Refusal> {
         secret.require_live()?;
         require_usable(self.catalog.view(), secret.bound_key.as_deref())
-            .map_err(Refusal::of_decryption)?;
-        let (stage, asked) = (self.text("VersionStage"), self.text("VersionId"));
+            .map_err(refusal::of_decryption)?;
+        let (stage, asked) = (
+            self.input.version_stage.text(),
+            self.input.version_id.text(),
+        );
         let staged = secret
             .stages
             .get(stage.unwrap_or(CURRENT))
@@ -320,7 +314,7 @@ impl Asked<'_> {
             .filter(|id| stage.is_none() || Some(*id) == staged);
         let (id, version) = id
             .and_then(|id| secret.versions.get_key_value(id))
-            .ok_or_else(Refusal::no_version)?;
+            .ok_or_else(refusal::no_version)?;
         Ok(
             json!({ "VersionId": id, &version.member: version.value, "VersionStages": secret.stages_of(id), "CreatedDate": date(version.created_at) }),
         )
@@ -346,17 +340,6 @@ impl Asked<'_> {
         answer["Name"] = json!(name);
         answer
     }
-
-    /// The error does not quote the value, which may be the secret.
-    pub(super) fn member<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Refusal> {
-        let read = Option::deserialize(self.body.get(name).unwrap_or(&Value::Null));
-        read.map_err(|_| {
-            Refusal::new(
-                "InvalidParameterException",
-                format!("{name} is not of its type."),
-            )
-        })
-    }
 }
 
 /// The secret as it is to be stored.
@@ -365,11 +348,9 @@ fn settled(secret: &mut OwnSecret) -> Result<&OwnSecret, Refusal> {
     secret
         .versions
         .retain(|id, _| secret.stages.values().any(|staged| staged == id));
-    quorate_wire::tags::check_tag_map(&secret.tags)
-        .map_err(|why| Refusal::new("InvalidParameterException", why))?;
-    require(
-        json!(secret).to_string().len() <= RECORD_BYTES_MAX,
-        "A secret has at most 256 KiB, with all its versions.",
-    )?;
+
+    require(json!(secret).to_string().len() <= RECORD_BYTES_MAX, || {
+        "A secret has at most 256 KiB, with all its versions.".into()
+    })?;
     Ok(secret)
 }

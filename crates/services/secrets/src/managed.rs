@@ -1,14 +1,16 @@
-//! One secret as the catalog has it.
+//! The secret of a master password as the catalog has it.
 
 use std::fmt;
 
+use quorate_base::{AccountId, RegionName};
+use quorate_wire::frame::TagMap;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-use crate::model::rotation_schedule::Schedule;
+use crate::schedule::Schedule;
 
 /// As AWS's: from what needs no quoting in shells and addresses.
 const LETTERS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789-_.~";
@@ -34,6 +36,9 @@ pub struct Secret {
     /// `RotationRules`.
     #[serde(default)]
     pub schedule: Schedule,
+    /// None until a user changes them. Until then it has its database's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) tags: Option<TagMap>,
 }
 
 /// A password that a secret has or had.
@@ -61,8 +66,25 @@ impl SecretVersion {
 }
 
 impl Secret {
+    /// A secret with a random password.
+    #[must_use]
+    pub fn new(username: &str, key: Option<String>) -> Secret {
+        let now = UnixMillis::now();
+        Secret {
+            created_at: now,
+            changed_at: now,
+            key,
+            username: username.to_owned(),
+            current: SecretVersion::random(),
+            previous: None,
+            schedule: Schedule::default(),
+            tags: None,
+        }
+    }
+
     /// The secret with another password.
-    pub(crate) fn rotated(&self) -> Secret {
+    #[must_use]
+    pub fn rotated(&self) -> Secret {
         Secret {
             changed_at: UnixMillis::now(),
             current: SecretVersion::random(),
@@ -78,9 +100,16 @@ impl Record for Secret {
 }
 
 /// An id for a new secret of a `db` or a `cluster`.
-pub(crate) fn new_id(kind: &str) -> String {
+#[must_use]
+pub fn new_id(kind: &str) -> String {
     let alphabet = &LETTERS[..LETTERS.len() - 4];
     format!("rds!{kind}-{}-{}", uuid(), letters(alphabet, SUFFIX_CHARS))
+}
+
+/// The ARN of the secret with this id.
+#[must_use]
+pub fn arn(region: &RegionName, account: &AccountId, id: &str) -> String {
+    format!("arn:aws:secretsmanager:{region}:{account}:secret:{id}")
 }
 
 /// The name of the secret with this id.

@@ -1,0 +1,170 @@
+//! A policy's condition keys, and their values in one call.
+
+use std::borrow::Cow;
+
+use crate::document::Malformed;
+use crate::keys::OF_SERVICES;
+use crate::need::{Need, Unknown};
+use crate::rights::{Circumstances, Principal, Rights};
+
+/// Where the values of a key come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Source {
+    /// [`Need::keys`].
+    Request,
+    /// [`Rights::keys`].
+    Caller,
+    Account,
+    CalledVia,
+    CurrentTime,
+    EpochTime,
+    PrincipalArn,
+    PrincipalIsService,
+    PrincipalType,
+    Region,
+    SecureTransport,
+    Address,
+    UserAgent,
+    UserId,
+    UserName,
+    ViaService,
+}
+
+/// Global keys that do not depend on the service. A name that ends with `/` is a prefix.
+#[rustfmt::skip]
+const GLOBAL: &[(Source, &[&str])] = &[
+    (Source::Account, &["PrincipalAccount", "ResourceAccount"]),
+    (Source::CalledVia, &["CalledVia", "CalledViaFirst", "CalledViaLast"]),
+    (Source::CurrentTime, &["CurrentTime"]),
+    (Source::EpochTime, &["EpochTime"]),
+    (Source::PrincipalArn, &["PrincipalArn"]),
+    (Source::PrincipalIsService, &["PrincipalIsAWSService"]),
+    (Source::PrincipalType, &["PrincipalType"]),
+    (Source::Region, &["RequestedRegion"]),
+    (Source::SecureTransport, &["SecureTransport"]),
+    (Source::Address, &["SourceIp"]),
+    (Source::UserAgent, &["UserAgent"]),
+    (Source::UserId, &["userid"]),
+    (Source::UserName, &["username"]),
+    (Source::ViaService, &["ViaAWSService"]),
+    (Source::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
+    // Only a simulation has these: there are no VPC endpoints, organizations, MFA devices or service principals.
+    (Source::Caller, &[
+        "FederatedProvider", "MultiFactorAuthAge", "PrincipalOrgID", "PrincipalOrgPaths", "PrincipalServiceName",
+        "PrincipalServiceNamesList", "ResourceOrgID", "ResourceOrgPaths", "SourceAccount", "SourceArn",
+        "SourceOrgID", "SourceOrgPaths", "SourceOwner", "SourceVpc", "SourceVpcArn", "SourceVpce", "VpcSourceIp",
+        "VpceAccount", "VpceOrgID", "VpceOrgPaths", "Ec2InstanceSourceVpc", "Ec2InstanceSourcePrivateIPv4",
+        "AssumedRoot", "CalledViaAWSMCP", "ChatbotSourceArn", "IsMcpServiceAction", "PrincipalOrgMasterAccountId",
+    ]),
+];
+
+/// A condition key of a policy.
+#[derive(Debug, Clone)]
+pub(crate) struct Key {
+    /// In lower case.
+    name: String,
+    source: Source,
+}
+
+impl Key {
+    /// A Deny on a key that nobody supplies would never hold, so such a key is refused. Keys of other services are accepted.
+    pub(crate) fn parse(text: &str) -> Result<Key, Malformed> {
+        let name = text.to_ascii_lowercase();
+        let unknown = || {
+            Malformed(format!(
+                "Quorate cannot judge the condition key {text:.128}."
+            ))
+        };
+        let (service, rest) = name.split_once(':').ok_or_else(unknown)?;
+        let is_among = |list: &[&str]| {
+            list.iter()
+                .map(|known| known.to_ascii_lowercase())
+                .any(|known| {
+                    rest == known || (known.ends_with(['/', ':']) && rest.starts_with(&known))
+                })
+        };
+        let source = match GLOBAL
+            .iter()
+            .find(|(_, names)| service == "aws" && is_among(names))
+        {
+            Some((source, _)) => *source,
+            None if name == "kms:calleraccount" => Source::Account,
+            None if OF_SERVICES
+                .iter()
+                .any(|(own, keys)| *own == service && !is_among(keys)) =>
+            {
+                return Err(unknown());
+            }
+            None => Source::Request,
+        };
+        Ok(Key { name, source })
+    }
+
+    /// Whether a service supplies it.
+    pub(crate) fn is_of_request(&self) -> bool {
+        self.source == Source::Request
+    }
+
+    pub(crate) fn is_unknown_in(&self, need: &Need) -> bool {
+        self.is_of_request()
+            && match need.unknown {
+                Unknown::Nothing => false,
+                Unknown::ServiceKeys => {
+                    self.name.split(':').next() == need.action.split(':').next()
+                }
+                Unknown::Keys | Unknown::Resource => true,
+            }
+    }
+}
+
+/// One need of one call.
+pub(crate) struct Facts<'a> {
+    pub(crate) rights: &'a Rights,
+    pub(crate) need: &'a Need,
+    pub(crate) circumstances: &'a Circumstances<'a>,
+}
+
+impl Facts<'_> {
+    /// Empty if the key is absent.
+    pub(crate) fn values(&self, key: &Key) -> Vec<Cow<'_, str>> {
+        let Facts {
+            rights,
+            need,
+            circumstances: call,
+        } = *self;
+        let one: Option<Cow<'_, str>> = match (key.source, &rights.principal) {
+            (Source::Request, _) => return listed(&need.keys, key),
+            (Source::CalledVia, _) if need.via.is_some() => need.via.as_ref().map(Cow::from),
+            (Source::ViaService, _) => listed(&rights.keys, key)
+                .pop()
+                .or_else(|| Some(need.via.is_some().to_string().into())),
+            (Source::EpochTime, _) => Some(call.now_s.to_string().into()),
+            (Source::CurrentTime, _) => jiff::Timestamp::from_second(call.now_s.cast_signed())
+                .ok()
+                .map(|at| at.to_string().into()),
+            (Source::Region, _) => Some(need.region.as_deref().unwrap_or(call.region).into()),
+            (Source::SecureTransport, _) => Some(call.is_secure.to_string().into()),
+            (Source::Address, _) => call.source.map(|ip| ip.to_canonical().to_string().into()),
+            (Source::UserAgent, _) => call.user_agent.map(Cow::from),
+            (Source::Account, _) => Some(Cow::from(&rights.account)),
+            (Source::PrincipalArn, Principal::Role(text))
+            | (Source::UserName, Principal::User(text)) => Some(text.into()),
+            (Source::PrincipalArn, _) => Some(Cow::from(&rights.arn)),
+            (Source::PrincipalType, Principal::Role(_)) => Some("AssumedRole".into()),
+            (Source::PrincipalType, _) => Some("User".into()),
+            (Source::PrincipalIsService, _) => Some("false".into()),
+            (Source::UserId, _) => Some(Cow::from(&rights.id)),
+            (Source::Caller | Source::CalledVia | Source::UserName, _) => {
+                return listed(&rights.keys, key);
+            }
+        };
+        one.into_iter().collect()
+    }
+}
+
+fn listed<'a>(all: &'a [(impl AsRef<str>, String)], key: &Key) -> Vec<Cow<'a, str>> {
+    let own = all
+        .iter()
+        .filter(|(name, _)| name.as_ref().eq_ignore_ascii_case(&key.name));
+    own.map(|(_, value)| value.into()).collect()
+}

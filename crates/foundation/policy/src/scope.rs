@@ -1,0 +1,28 @@
+//! The resources on which one caller may take one action. A job keeps it, to check objects that it finds only later.
+
+use serde::{Deserialize, Serialize};
+
+use crate::document::Listed;
+use crate::pattern::glob;
+
+/// A statement's `Resource` or `NotResource`, with its variables resolved.
+pub(crate) type Resources = Listed<Vec<u8>>;
+
+/// Policies whose actions and conditions are decided already. The default admits everything.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scope {
+    pub(crate) denied: Vec<Resources>,
+    /// One list for each layer that must allow: identity, boundary and session.
+    pub(crate) allowed: Vec<Vec<Resources>>,
+}
+
+impl Scope {
+    /// Whether the action is allowed on this resource.
+    #[must_use]
+    pub fn admits(&self, arn: &str) -> bool {
+        let names = |listed: &Resources| {
+            listed.items.iter().any(|pattern| glob(pattern, arn)) != listed.is_negated
+        };
+        !self.denied.iter().any(names) && self.allowed.iter().all(|layer| layer.iter().any(names))
+    }
+}

@@ -1,0 +1,169 @@
+//! The dispatcher: it makes a [`Service`] of every [`Api`].
+
+use bytes::Bytes;
+use http::{HeaderMap, Response};
+use serde_json::{Map, Value};
+
+use super::{Codes, Format, Given, Input, Output, Refusal};
+use crate::access::{Depth, Need, Needs, Operation};
+use crate::error::FrontDoorError;
+use crate::model::Operations;
+use crate::protocol::Protocol;
+use crate::query_service::{IGNORED_HEADER, ignored};
+use crate::service::{Answer, Call, Service, Side};
+
+/// The parts in which the small services differ.
+pub trait Api: Sized + Send + Sync {
+    /// The service name in the credential scope.
+    const SIGNING_NAME: &'static str;
+    /// The start of its `x-amz-target`, by which an unsigned request is recognised.
+    const TARGET: Option<&'static str> = None;
+    /// Its protocol.
+    const FORMAT: Format;
+    /// Its error codes.
+    const CODES: Codes;
+    /// The operations that it offers.
+    type Op: Operations;
+    /// Their members.
+    type Input: Input;
+
+    /// The operation's name, and its members.
+    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+        Self::FORMAT.decode(call)
+    }
+
+    /// The side that answers where the service is forwarded. Operations that are not offered always go to the other one.
+    fn route(&self, _parsed: &Parsed<'_, Self>) -> Side {
+        Side::Here
+    }
+
+    /// As [`Service::needs`].
+    fn permissions(
+        &self,
+        parsed: &Parsed<'_, Self>,
+    ) -> impl Future<Output = Result<Vec<Need>, Refusal>> + Send;
+
+    /// Carries the operation out.
+    fn perform(
+        &self,
+        parsed: &Parsed<'_, Self>,
+    ) -> impl Future<Output = Result<Output, Refusal>> + Send;
+}
+
+/// A call of an operation that is offered.
+pub struct Parsed<'a, A: Api> {
+    /// The call.
+    pub call: &'a Call,
+    /// Its operation.
+    pub operation: A::Op,
+    /// That operation's members.
+    pub input: A::Input,
+    given: Given,
+}
+
+impl<'a, A: Api> Parsed<'a, A> {
+    /// An operation with these members.
+    pub fn new(
+        call: &'a Call,
+        operation: A::Op,
+        members: Map<String, Value>,
+    ) -> Result<Self, Refusal> {
+        let mut given = Given::new(operation.signature(), members);
+        Ok(Parsed {
+            call,
+            operation,
+            input: A::Input::take(&mut given)?,
+            given,
+        })
+    }
+
+    fn read(call: &'a Call) -> Result<Self, Refusal> {
+        let (name, members) = A::decode(call)?;
+        Parsed::new(
+            call,
+            A::Op::parse(&name).ok_or(Refusal::NotOffered(name))?,
+            members,
+        )
+    }
+}
+
+async fn answer<A: Api>(api: &A, call: &Call) -> Result<Response<Bytes>, Refusal> {
+    let parsed = Parsed::<A>::read(call)?;
+    if let Some((name, why)) = A::Input::REFUSED
+        .iter()
+        .find(|(name, _)| parsed.given.asks_for(name))
+    {
+        return Err(Refusal::Invalid(format!(
+            "{name} is not offered here: {why}."
+        )));
+    }
+    let output = api.perform(&parsed).await?;
+    let mut response = A::FORMAT.success(call, parsed.operation.name(), output);
+    if let Some(names) = ignored(parsed.given.unread()) {
+        response.headers_mut().insert(IGNORED_HEADER, names);
+    }
+    Ok(response)
+}
+
+impl<A: Api> Service for A {
+    fn signing_name(&self) -> &'static str {
+        A::SIGNING_NAME
+    }
+
+    fn recognises(&self, headers: &HeaderMap) -> bool {
+        headers
+            .get("x-amz-target")
+            .zip(A::TARGET)
+            .is_some_and(|(target, own)| target.as_bytes().starts_with(own.as_bytes()))
+    }
+
+    fn has_several_protocols(&self) -> bool {
+        matches!(A::FORMAT, Format::Any(_))
+    }
+
+    fn side(&self, call: &Call) -> Side {
+        match Parsed::read(call) {
+            Ok(parsed) => self.route(&parsed),
+            Err(Refusal::NotOffered(_)) => Side::There,
+            // The call gets this error.
+            Err(_) => Side::Here,
+        }
+    }
+
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        A::decode(call).ok().map(|(name, _)| A::Op::audited(&name))
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
+        Box::pin(async move {
+            let needs = match Parsed::read(call) {
+                Ok(parsed) => self.permissions(&parsed).await,
+                Err(Refusal::NotOffered(_)) => Ok(Vec::new()),
+                Err(refusal) => Err(refusal),
+            };
+            needs.map_err(|refusal| A::CODES.error(&refusal))
+        })
+    }
+
+    fn call(&self, call: Call) -> Answer<'_> {
+        Box::pin(async move {
+            let request = &call.request_id;
+            answer(self, &call).await.unwrap_or_else(|refusal| {
+                let error = A::CODES.error(&refusal);
+                if error.status.is_server_error() {
+                    tracing::warn!(service = A::SIGNING_NAME, request, %error, "a call failed");
+                }
+                match Protocol::of(A::SIGNING_NAME, &call.target, &call.headers) {
+                    other if self.has_several_protocols() && other != Protocol::Query => {
+                        other.error(request, &error)
+                    }
+                    _ => self.refuse(request, &error),
+                }
+            })
+        })
+    }
+
+    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+        A::FORMAT.failure(request_id, error)
+    }
+}

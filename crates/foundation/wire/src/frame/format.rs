@@ -1,0 +1,143 @@
+//! Requests, results and errors on the wire.
+
+use bytes::Bytes;
+use http::{HeaderValue, Response, StatusCode};
+use serde_json::{Map, Value, json};
+
+use quorate_base::UnixMillis;
+
+use super::{Refusal, nest};
+use crate::access::target_operation;
+use crate::error::FrontDoorError;
+use crate::protocol::{Protocol, respond};
+use crate::query::{Form, QueryError};
+use crate::query_response;
+use crate::service::Call;
+use crate::xml::Element;
+
+/// The protocol of a service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    /// JSON with `x-amz-target`.
+    Json,
+    /// The same, with Secrets Manager's spelling of errors.
+    Json11,
+    /// REST with JSON.
+    Rest,
+    /// Query, with the namespace of its answers.
+    Query(&'static str),
+    /// Query, JSON or CBOR, as each client likes.
+    Any(&'static str),
+}
+
+/// The result of an operation.
+pub enum Output {
+    /// For JSON and CBOR. Members that are null are left out.
+    Json(Value),
+    /// For Query.
+    Xml(Vec<Element>),
+}
+
+impl Format {
+    /// The operation's name and its members, for Query and for JSON with a target.
+    pub fn decode(self, call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+        if let Format::Query(_) = self {
+            let form = Form::of_request(&call.target, &call.body)?;
+            let action = form
+                .root()
+                .text("Action")
+                .ok_or(QueryError::MissingAction)?;
+            return Ok((
+                action.to_owned(),
+                nest(form.pairs().map(|(name, text)| (name, json!(text))))?,
+            ));
+        }
+        let members = serde_json::from_slice(&call.body)
+            .map_err(|_| Refusal::Unreadable("it is not a JSON object".into()))?;
+        Ok((
+            target_operation(call).unwrap_or_default().to_owned(),
+            members,
+        ))
+    }
+
+    /// The answer to a call that was carried out.
+    #[must_use]
+    pub fn success(self, call: &Call, operation: &str, output: Output) -> Response<Bytes> {
+        let mut members = match output {
+            Output::Xml(elements) => {
+                return query_response::success(
+                    operation,
+                    self.namespace().unwrap_or_default(),
+                    elements,
+                    &call.request_id,
+                );
+            }
+            Output::Json(members) => members,
+        };
+        drop_nulls(&mut members);
+        match self {
+            Format::Any(_) => {
+                Protocol::of("", &call.target, &call.headers).structure(StatusCode::OK, &members)
+            }
+            _ => self.json(StatusCode::OK, &members),
+        }
+    }
+
+    pub(super) fn failure(self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+        if let Some(namespace) = self.namespace() {
+            return query_response::failure(
+                error.status,
+                error.code,
+                &error.message,
+                namespace,
+                request_id,
+            );
+        }
+        let message = if self == Format::Json11 {
+            "Message"
+        } else {
+            "message"
+        };
+        let mut response = self.json(
+            error.status,
+            &json!({ "__type": error.code, message: error.message }),
+        );
+        response
+            .headers_mut()
+            .insert("x-amzn-errortype", HeaderValue::from_static(error.code));
+        response
+    }
+
+    fn namespace(self) -> Option<&'static str> {
+        match self {
+            Format::Query(namespace) | Format::Any(namespace) => Some(namespace),
+            _ => None,
+        }
+    }
+
+    fn json(self, status: StatusCode, members: &Value) -> Response<Bytes> {
+        let kind = match self {
+            Format::Json11 => "application/x-amz-json-1.1",
+            Format::Rest => "application/json",
+            _ => "application/x-amz-json-1.0",
+        };
+        respond(status, kind, members.to_string().into())
+    }
+}
+
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(members) => {
+            members.retain(|_, member| !member.is_null());
+            members.values_mut().for_each(drop_nulls);
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
+/// A time as AWS's JSON has it: seconds, with thousandths.
+#[must_use]
+pub fn date(at: UnixMillis) -> f64 {
+    at.0 as f64 / 1_000.0
+}

@@ -1,0 +1,222 @@
+//! The typed members of a request. Each one notes whether a handler has read it.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value, json};
+
+use super::Refusal;
+use crate::model::Signature;
+
+/// The members of a service's requests. [`input!`](crate::input) implements it.
+pub trait Input: Sized + Send + Sync {
+    /// Members that fail a call which asks for something with them, each with the reason.
+    const REFUSED: &'static [(&'static str, &'static str)];
+
+    /// Takes the members that have a field.
+    fn take(given: &mut Given) -> Result<Self, Refusal>;
+}
+
+/// The members that a client has sent for one operation.
+pub struct Given {
+    signature: &'static Signature,
+    left: Map<String, Value>,
+    taken: Vec<(&'static str, Arc<AtomicBool>)>,
+}
+
+impl Given {
+    pub(super) fn new(signature: &'static Signature, mut left: Map<String, Value>) -> Given {
+        left.retain(|_, value| !value.is_null());
+        Given {
+            signature,
+            left,
+            taken: Vec::new(),
+        }
+    }
+
+    /// A member of another operation stays absent, so that no handler acts on one that was not authorized.
+    pub fn take<T: DeserializeOwned>(&mut self, name: &'static str) -> Result<Member<T>, Refusal> {
+        let Some(given) = self
+            .signature
+            .has(name)
+            .then(|| self.left.remove(name))
+            .flatten()
+        else {
+            return Ok(Member {
+                name,
+                value: None,
+                is_read: None,
+            });
+        };
+        let value = T::deserialize(&given)
+            .map(Some)
+            .or_else(|_| serde_json::from_value(retyped(&given)));
+        let is_read = Arc::<AtomicBool>::default();
+        self.taken.push((name, is_read.clone()));
+        Ok(Member {
+            name,
+            value: value.map_err(|_| Refusal::WrongType(name))?,
+            is_read: Some(is_read),
+        })
+    }
+
+    /// Whether a member without a field has another value than clients send for "not asked".
+    pub(super) fn asks_for(&self, name: &str) -> bool {
+        let unasked = [json!(null), json!(false), json!(0), json!([]), json!({})];
+        self.signature.has(name)
+            && self
+                .left
+                .get(name)
+                .is_some_and(|value| !unasked.contains(&retyped(value)))
+    }
+
+    pub(super) fn unread(&self) -> impl Iterator<Item = &str> {
+        let unread = self
+            .taken
+            .iter()
+            .filter(|(_, is_read)| !is_read.load(Ordering::Relaxed));
+        self.left
+            .keys()
+            .map(String::as_str)
+            .chain(unread.map(|(name, _)| *name))
+    }
+}
+
+/// Forms and query strings have only texts, and some encoders have only floats.
+fn retyped(given: &Value) -> Value {
+    match (given.as_str(), given.as_f64()) {
+        (Some(""), _) => Value::Null,
+        (Some("true" | "True" | "TRUE"), _) => json!(true),
+        (Some("false" | "False" | "FALSE"), _) => json!(false),
+        (Some(text), _) => text.parse().map_or_else(|_| json!([text]), Value::Number),
+        (_, Some(number)) if number.fract() == 0.0 => json!(number as i64),
+        _ => given.clone(),
+    }
+}
+
+/// One member, which may be absent.
+pub struct Member<T> {
+    /// AWS's name.
+    pub name: &'static str,
+    value: Option<T>,
+    is_read: Option<Arc<AtomicBool>>,
+}
+
+impl<T> Member<T> {
+    /// Its value.
+    pub fn get(&self) -> Option<&T> {
+        self.is_read.as_ref()?.store(true, Ordering::Relaxed);
+        self.value.as_ref()
+    }
+
+    /// A copy of its value.
+    pub fn cloned(&self) -> Option<T>
+    where
+        T: Clone,
+    {
+        self.get().cloned()
+    }
+
+    /// Its value, which must be there.
+    pub fn required(&self) -> Result<&T, Refusal> {
+        self.get().ok_or(Refusal::Missing(self.name))
+    }
+
+    /// Its name and value, for [`object`].
+    pub fn entry(&self) -> Option<(&'static str, Value)>
+    where
+        T: Serialize,
+    {
+        self.get().map(|value| (self.name, json!(value)))
+    }
+
+    /// Its value as a narrower type. The error may quote it.
+    pub fn parse<U: DeserializeOwned>(&self) -> Result<Option<U>, Refusal>
+    where
+        T: Serialize,
+    {
+        serde_json::from_value(json!(self.get()))
+            .map_err(|error| Refusal::Invalid(format!("{} cannot be read: {error}.", self.name)))
+    }
+
+    /// As [`Member::parse`], for one that must be there.
+    pub fn parse_required<U: DeserializeOwned>(&self) -> Result<U, Refusal>
+    where
+        T: Serialize,
+    {
+        self.parse()?.ok_or(Refusal::Missing(self.name))
+    }
+}
+
+impl Member<String> {
+    /// The text, also an empty one.
+    pub fn text(&self) -> Option<&str> {
+        self.get().map(String::as_str)
+    }
+
+    /// The text, unless it is empty.
+    pub fn non_empty(&self) -> Option<&str> {
+        self.text().filter(|text| !text.is_empty())
+    }
+
+    /// A text that must be there, and not empty.
+    pub fn required_text(&self) -> Result<&str, Refusal> {
+        self.non_empty().ok_or(Refusal::Missing(self.name))
+    }
+
+    /// As a filter of a list: whether it is absent or has this value.
+    pub fn admits(&self, value: &str) -> bool {
+        self.non_empty().is_none_or(|asked| asked == value)
+    }
+
+    /// Refuses every value but one.
+    pub fn only(&self, offered: &str) -> Result<(), Refusal> {
+        let other = self.non_empty().filter(|asked| *asked != offered);
+        other.map_or(Ok(()), |asked| {
+            Err(Refusal::NotOffered(format!("{} {asked:?}", self.name)))
+        })
+    }
+}
+
+impl Member<bool> {
+    /// False where it is absent.
+    pub fn is_true(&self) -> bool {
+        self.get() == Some(&true)
+    }
+}
+
+impl Member<i64> {
+    /// A number within bounds.
+    pub fn within(&self, range: RangeInclusive<u64>) -> Result<Option<u64>, Refusal> {
+        let outside = || {
+            Refusal::Invalid(format!(
+                "{} must be from {} to {}.",
+                self.name,
+                range.start(),
+                range.end()
+            ))
+        };
+        let check = |number: &i64| {
+            u64::try_from(*number)
+                .ok()
+                .filter(|number| range.contains(number))
+                .ok_or_else(outside)
+        };
+        self.get().map(check).transpose()
+    }
+}
+
+impl<T> Member<Vec<T>> {
+    /// Empty where it is absent.
+    pub fn items(&self) -> &[T] {
+        self.get().map_or(&[], Vec::as_slice)
+    }
+}
+
+/// Some members as an object, for records that keep them under AWS's names.
+pub fn object(entries: impl IntoIterator<Item = Option<(&'static str, Value)>>) -> Value {
+    entries.into_iter().flatten().collect()
+}

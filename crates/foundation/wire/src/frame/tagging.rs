@@ -1,0 +1,85 @@
+//! Tags that a request adds and removes.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::{Member, Refusal};
+use crate::access::{Need, with_tagging};
+use crate::tags::check_tag_map;
+
+/// Values by key.
+pub type TagMap = BTreeMap<String, String>;
+
+/// Keys and values, in any of the shapes that AWS's services have for them.
+#[derive(Deserialize)]
+#[serde(from = "Shapes")]
+pub struct TagList(pub Vec<(String, String)>);
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Shapes {
+    List(Vec<Pair>),
+    Map(TagMap),
+}
+
+#[derive(Deserialize)]
+struct Pair {
+    #[serde(rename = "Key", alias = "TagKey")]
+    key: String,
+    #[serde(rename = "Value", alias = "TagValue", default)]
+    value: String,
+}
+
+impl From<Shapes> for TagList {
+    fn from(shapes: Shapes) -> TagList {
+        TagList(match shapes {
+            Shapes::List(pairs) => pairs
+                .into_iter()
+                .map(|pair| (pair.key, pair.value))
+                .collect(),
+            Shapes::Map(map) => map.into_iter().collect(),
+        })
+    }
+}
+
+/// The change that one request makes to a resource's tags.
+pub struct TagChange<'a> {
+    /// The tags to set.
+    pub added: TagMap,
+    removed: &'a [String],
+}
+
+impl<'a> TagChange<'a> {
+    /// Checks the added tags against AWS's bounds.
+    pub fn read(
+        tags: &Member<TagList>,
+        keys: &'a Member<Vec<String>>,
+    ) -> Result<TagChange<'a>, Refusal> {
+        let added = tags
+            .get()
+            .into_iter()
+            .flat_map(|list| list.0.clone())
+            .collect();
+        check_tag_map(&added).map_err(Refusal::Invalid)?;
+        Ok(TagChange {
+            added,
+            removed: keys.items(),
+        })
+    }
+
+    /// A resource's tags after the change.
+    pub fn apply(&self, before: &TagMap) -> Result<TagMap, Refusal> {
+        let mut tags = before.clone();
+        tags.extend(self.added.clone());
+        tags.retain(|key, _| !self.removed.contains(key));
+        check_tag_map(&tags).map_err(Refusal::Invalid)?;
+        Ok(tags)
+    }
+
+    /// The operation's own need, and those for the change.
+    #[must_use]
+    pub fn needs(&self, own: Need) -> Vec<Need> {
+        with_tagging(own, &self.added, self.removed)
+    }
+}

@@ -1,0 +1,110 @@
+//! Operations and members from AWS's models. `cargo xtask models` writes each service's `model.rs` in terms of these macros.
+
+use crate::access::{Effect, Operation};
+
+/// One operation, with the names of its members.
+#[derive(Debug)]
+pub struct Signature {
+    /// As in `CreateKey`.
+    pub name: &'static str,
+    /// Whether it is recorded.
+    pub effect: Effect,
+    /// The members whose values an audit record shows.
+    pub shown: &'static [&'static str],
+    /// All others.
+    pub hidden: &'static [&'static str],
+}
+
+impl Signature {
+    /// Whether the operation has this member.
+    #[must_use]
+    pub fn has(&self, member: &str) -> bool {
+        self.shown.contains(&member) || self.hidden.contains(&member)
+    }
+}
+
+/// The operations that a service offers.
+pub trait Operations: Copy + Send + Sync + 'static {
+    /// None for one that is not offered.
+    fn parse(name: &str) -> Option<Self>;
+
+    /// Its members and its effect.
+    fn signature(self) -> &'static Signature;
+
+    /// AWS's name.
+    fn name(self) -> &'static str {
+        self.signature().name
+    }
+
+    /// The operation of this name, as the audit trail needs it.
+    #[must_use]
+    fn audited(name: &str) -> Operation {
+        match Self::parse(name).map(Self::signature) {
+            Some(&Signature {
+                name,
+                effect,
+                shown,
+                ..
+            }) => Operation {
+                name: name.into(),
+                effect,
+                shown,
+            },
+            None => Operation::foreign(name),
+        }
+    }
+}
+
+/// Defines `Op`. A row has an operation's effect, its shown members and its hidden ones.
+#[macro_export]
+macro_rules! operations {
+    ($($name:ident: $effect:ident [$($shown:ident)*] [$($hidden:ident)*];)*) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum Op { $($name,)* }
+
+        impl $crate::model::Operations for Op {
+            fn parse(name: &str) -> Option<Op> {
+                match name {
+                    $(stringify!($name) => Some(Op::$name),)*
+                    _ => None,
+                }
+            }
+
+            fn signature(self) -> &'static $crate::model::Signature {
+                match self {
+                    $(Op::$name => &$crate::model::Signature {
+                        name: stringify!($name),
+                        effect: $crate::access::Effect::$effect,
+                        shown: &[$(stringify!($shown)),*],
+                        hidden: &[$(stringify!($hidden)),*],
+                    },)*
+                }
+            }
+        }
+    };
+}
+
+/// Defines the module `member`, with a constant for each name. A rule that misspells one does not compile.
+#[macro_export]
+macro_rules! member_names {
+    ($($name:ident)*) => {
+        #[allow(dead_code, non_upper_case_globals, reason = "these are all of AWS's names")]
+        pub(crate) mod member {
+            $(pub(crate) const $name: &str = stringify!($name);)*
+        }
+    };
+}
+
+/// Implements the trait for a struct `Input`. That is defined outside, because the compiler reports no unread field from a macro.
+#[macro_export]
+macro_rules! input {
+    ($($field:ident = $name:literal;)* $(!$refused:literal: $remedy:literal;)*) => {
+        impl $crate::frame::Input for Input {
+            const REFUSED: &'static [(&'static str, &'static str)] = &[$(($refused, $remedy)),*];
+
+            fn take(given: &mut $crate::frame::Given) -> Result<Input, $crate::frame::Refusal> {
+                Ok(Input { $($field: given.take($name)?,)* })
+            }
+        }
+    };
+}

@@ -1,0 +1,115 @@
+//! Asks the service and the region that own a resource for its tags, its policy and its key (`docs/design/owners.md`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use quorate_base::{Arn, RegionName};
+use quorate_control::{Catalog, CatalogError, Link, Links, View};
+use quorate_neighbours::{Neighbour, offer};
+use quorate_region::transport::Router;
+use quorate_wire::access::Lookup;
+use quorate_wire::access::{Need, Needs, Owners, unavailable};
+use quorate_wire::error::FrontDoorError;
+
+/// A [`Need`] with a lookup; the answer is the needs that replace it.
+const COMPLETE: &str = "access.complete";
+const ABSENT_KEYS_MAX: usize = 10_000;
+
+/// Answers other regions, with all changes that this one has acknowledged.
+pub(crate) fn route(catalog: Catalog, links: &Arc<Links>, router: &mut Router) {
+    offer(links, router, COMPLETE, move |from, need| {
+        let catalog = catalog.clone();
+        async move {
+            catalog.read::<Link>(from.as_str()).await?;
+            complete_here(catalog.view(), need)
+        }
+    });
+}
+
+fn complete_here(view: &View, mut need: Need) -> Result<Vec<Need>, CatalogError> {
+    let (Some(lookup), Ok(arn)) = (need.lookup.take(), need.resource.parse::<Arn>()) else {
+        return Ok(vec![need.with_unknown_keys()]);
+    };
+    match arn.service.as_str() {
+        "cloudwatch" => Ok(vec![quorate_cloudwatch::complete(view, need)?]),
+        "dynamodb" => quorate_dynamodb::api::complete(view, &arn, need, lookup),
+        "elasticache" => Ok(vec![quorate_elasticache::api::complete(view, &arn, need)?]),
+        "kms" if need.action.starts_with("kms:") => quorate_kms::complete(view, need),
+        "rds" => quorate_rds::api::complete(view, &arn, need, lookup),
+        _ => Ok(vec![need.with_unknown_keys()]),
+    }
+}
+
+/// The regions of one process, and their neighbours.
+pub(crate) struct LinkedOwners {
+    regions: BTreeMap<RegionName, (Catalog, Arc<Links>)>,
+    /// ARNs of keys that their regions do not have. Key ids are random, so those never will, and need not be asked again.
+    absent_keys: Mutex<BTreeSet<String>>,
+}
+
+impl LinkedOwners {
+    pub(crate) fn new(regions: &[(RegionName, Catalog)]) -> LinkedOwners {
+        let with_links = |(name, catalog): (_, Catalog)| {
+            let links = Links::new(catalog.view().clone());
+            (name, (catalog, links))
+        };
+        LinkedOwners {
+            regions: regions.iter().cloned().map(with_links).collect(),
+            absent_keys: Mutex::default(),
+        }
+    }
+
+    async fn ask(&self, owner: Neighbour, mut need: Need) -> Result<Vec<Need>, FrontDoorError> {
+        let absent_keys = || self.absent_keys.lock().expect("no holder panics");
+        let is_on_key = need.action.starts_with("kms:");
+        if is_on_key && absent_keys().contains(&need.resource) {
+            return Ok(Vec::new());
+        }
+        match owner.ask::<Vec<Need>>(COMPLETE, &need).await {
+            Ok(needs) => {
+                if needs.is_empty()
+                    && need.resource.contains(":key/")
+                    && need.resource.len() < 256
+                    && absent_keys().len() < ABSENT_KEYS_MAX
+                {
+                    absent_keys().insert(need.resource);
+                }
+                Ok(needs)
+            }
+            // No data comes from a region without a link, and its keys are foreign.
+            Err(error) if error.is_final() => {
+                need.lookup = None;
+                Ok(Vec::from_iter(
+                    (!is_on_key).then(|| need.with_unknown_keys()),
+                ))
+            }
+            Err(error) => Err(unavailable(format!(
+                "{} must authorize the use of {:.600}, and does not answer: {error}.",
+                owner.region, need.resource
+            ))),
+        }
+    }
+}
+
+impl Owners for LinkedOwners {
+    fn complete<'a>(&'a self, from: &'a RegionName, need: Need) -> Needs<'a> {
+        Box::pin(async move {
+            let (catalog, links) = self
+                .regions
+                .get(from)
+                .ok_or_else(|| unavailable(format!("This gateway does not serve {from}.")))?;
+            match need.resource.parse::<Arn>() {
+                Ok(arn) if arn.region != *from => {
+                    self.ask(Neighbour::new(links, &arn.region), need).await
+                }
+                _ => {
+                    if need.lookup == Some(Lookup::Data) {
+                        // The handler reads with a quorum, and must find no backup that the view lacks.
+                        catalog.read::<Link>("").await.map_err(unavailable)?;
+                    }
+                    complete_here(catalog.view(), need).map_err(unavailable)
+                }
+            }
+        })
+    }
+}

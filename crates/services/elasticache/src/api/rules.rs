@@ -1,0 +1,138 @@
+//! The members that name each action's resources. Source: the Service Authorization Reference for ElastiCache.
+
+use quorate_wire::query_rules::Rule;
+
+use crate::api::model::{Op, member as m};
+
+/// The kinds of resources that ARNs have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Cluster,
+    Group,
+    Serverless,
+    Snapshot,
+    ServerlessSnapshot,
+    Parameters,
+    SubnetGroup,
+    User,
+    UserGroup,
+}
+
+impl Kind {
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Kind::Cluster => "cluster",
+            Kind::Group => "replicationgroup",
+            Kind::Serverless => "serverlesscache",
+            Kind::Snapshot => "snapshot",
+            Kind::ServerlessSnapshot => "serverlesscachesnapshot",
+            Kind::Parameters => "parametergroup",
+            Kind::SubnetGroup => "subnetgroup",
+            Kind::User => "user",
+            Kind::UserGroup => "usergroup",
+        }
+    }
+
+    pub(super) fn parse(word: &str) -> Option<Kind> {
+        [
+            Kind::Cluster,
+            Kind::Group,
+            Kind::Serverless,
+            Kind::Snapshot,
+            Kind::ServerlessSnapshot,
+            Kind::Parameters,
+            Kind::SubnetGroup,
+            Kind::User,
+            Kind::UserGroup,
+        ]
+        .into_iter()
+        .find(|kind| kind.word() == word)
+    }
+}
+
+/// How an action uses the resource in one member. An ARN there brings its own kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Use {
+    Plain(Kind),
+    /// Its data is restored, copied or exported.
+    Source(Kind),
+    /// It is created on the way, which needs this other action.
+    Creates(Kind, Op),
+    /// A bucket that is written to.
+    Bucket,
+}
+
+pub(super) fn rule(action: Op) -> Rule<Use> {
+    let mut rule = resources(action);
+    let creates = matches!(
+        action,
+        Op::CreateReplicationGroup | Op::CreateCacheCluster | Op::CreateServerlessCache
+    );
+    if creates {
+        rule.extend([
+            (m::SnapshotName, Use::Source(Kind::Snapshot)),
+            (
+                m::ServerlessCacheSnapshotName,
+                Use::Source(Kind::ServerlessSnapshot),
+            ),
+            (m::SnapshotArnsToRestore, Use::Source(Kind::Snapshot)),
+            (m::CacheSubnetGroupName, Use::Plain(Kind::SubnetGroup)),
+        ]);
+    }
+    if creates
+        || matches!(
+            action,
+            Op::ModifyReplicationGroup | Op::ModifyCacheCluster | Op::ModifyServerlessCache
+        )
+    {
+        rule.push((m::CacheParameterGroupName, Use::Plain(Kind::Parameters)));
+        rule.extend(
+            [m::UserGroupId, m::UserGroupIds, m::UserGroupIdsToAdd]
+                .map(|member| (member, Use::Plain(Kind::UserGroup))),
+        );
+    }
+    rule
+}
+
+#[rustfmt::skip]
+fn resources(action: Op) -> Rule<Use> {
+    use {Kind::*, Use::*};
+    match action {
+        Op::CreateReplicationGroup => vec![(m::ReplicationGroupId, Plain(Group)), (m::PrimaryClusterId, Plain(Cluster))],
+        Op::DescribeReplicationGroups | Op::ModifyReplicationGroup | Op::ModifyReplicationGroupShardConfiguration
+            | Op::IncreaseReplicaCount | Op::DecreaseReplicaCount | Op::TestFailover => vec![(m::ReplicationGroupId, Plain(Group))],
+        Op::DeleteReplicationGroup => vec![(m::ReplicationGroupId, Plain(Group)),
+            (m::FinalSnapshotIdentifier, Creates(Snapshot, Op::CreateSnapshot))],
+        Op::ListAllowedNodeTypeModifications => vec![(m::ReplicationGroupId, Plain(Group)), (m::CacheClusterId, Plain(Cluster))],
+        Op::CreateCacheCluster => vec![(m::CacheClusterId, Plain(Cluster)), (m::ReplicationGroupId, Plain(Group))],
+        Op::DescribeCacheClusters | Op::ModifyCacheCluster | Op::RebootCacheCluster => vec![(m::CacheClusterId, Plain(Cluster))],
+        Op::DeleteCacheCluster => vec![(m::CacheClusterId, Plain(Cluster)),
+            (m::FinalSnapshotIdentifier, Creates(Snapshot, Op::CreateSnapshot))],
+        Op::CreateServerlessCache | Op::DescribeServerlessCaches | Op::ModifyServerlessCache
+            => vec![(m::ServerlessCacheName, Plain(Serverless))],
+        Op::DeleteServerlessCache => vec![(m::ServerlessCacheName, Plain(Serverless)),
+            (m::FinalSnapshotName, Creates(ServerlessSnapshot, Op::CreateServerlessCacheSnapshot))],
+        Op::CreateServerlessCacheSnapshot => vec![(m::ServerlessCacheSnapshotName, Plain(ServerlessSnapshot)),
+            (m::ServerlessCacheName, Source(Serverless))],
+        Op::DescribeServerlessCacheSnapshots | Op::DeleteServerlessCacheSnapshot
+            => vec![(m::ServerlessCacheSnapshotName, Plain(ServerlessSnapshot))],
+        Op::ExportServerlessCacheSnapshot => vec![(m::ServerlessCacheSnapshotName, Source(ServerlessSnapshot)),
+            (m::S3BucketName, Bucket)],
+        Op::CopyServerlessCacheSnapshot => vec![(m::TargetServerlessCacheSnapshotName, Plain(ServerlessSnapshot)),
+            (m::SourceServerlessCacheSnapshotName, Source(ServerlessSnapshot))],
+        Op::CreateCacheParameterGroup | Op::DescribeCacheParameterGroups | Op::DescribeCacheParameters | Op::ModifyCacheParameterGroup
+            | Op::ResetCacheParameterGroup | Op::DeleteCacheParameterGroup => vec![(m::CacheParameterGroupName, Plain(Parameters))],
+        Op::CreateCacheSubnetGroup | Op::DescribeCacheSubnetGroups | Op::ModifyCacheSubnetGroup | Op::DeleteCacheSubnetGroup
+            => vec![(m::CacheSubnetGroupName, Plain(SubnetGroup))],
+        Op::CreateUser | Op::DescribeUsers | Op::ModifyUser | Op::DeleteUser => vec![(m::UserId, Plain(User))],
+        Op::CreateUserGroup | Op::ModifyUserGroup => vec![(m::UserGroupId, Plain(UserGroup)), (m::UserIds, Plain(User)),
+            (m::UserIdsToAdd, Plain(User)), (m::UserIdsToRemove, Plain(User))],
+        Op::DescribeUserGroups | Op::DeleteUserGroup => vec![(m::UserGroupId, Plain(UserGroup))],
+        Op::CreateSnapshot => vec![(m::SnapshotName, Plain(Snapshot)), (m::ReplicationGroupId, Source(Group)),
+            (m::CacheClusterId, Source(Cluster))],
+        Op::DescribeSnapshots | Op::DeleteSnapshot => vec![(m::SnapshotName, Plain(Snapshot))],
+        Op::CopySnapshot => vec![(m::TargetSnapshotName, Plain(Snapshot)), (m::SourceSnapshotName, Source(Snapshot))],
+        Op::AddTagsToResource | Op::RemoveTagsFromResource | Op::ListTagsForResource => vec![(m::ResourceName, Plain(Cluster))],
+        Op::DescribeEngineDefaultParameters | Op::DescribeCacheEngineVersions | Op::DescribeEvents => vec![],
+    }
+}

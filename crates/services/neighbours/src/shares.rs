@@ -1,0 +1,148 @@
+//! The folders of this region's archive that a neighbour may read: those of the backups that it copies or follows.
+//!
+//! Invariant: a share ends a day after its last use at the latest, and a use keeps it for at least half a day.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Record, Stored, Txn};
+
+const LIFE_MS: u64 = 24 * 3_600_000;
+
+/// Id in the catalog: the region, and the name of the backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Share {
+    region: RegionName,
+    folders: BTreeSet<String>,
+    used_at: UnixMillis,
+}
+
+impl Record for Share {
+    const TABLE: &'static str = "region/share";
+    const VERSION: u32 = 1;
+}
+
+/// The shares of one neighbour, at one time.
+pub struct Shares<'a> {
+    catalog: &'a Catalog,
+    region: &'a RegionName,
+    now: UnixMillis,
+}
+
+impl<'a> Shares<'a> {
+    /// The present shares of a region.
+    #[must_use]
+    pub fn of(catalog: &'a Catalog, region: &'a RegionName) -> Shares<'a> {
+        Shares {
+            catalog,
+            region,
+            now: UnixMillis::now(),
+        }
+    }
+
+    fn age_ms(&self, share: &Share) -> u64 {
+        self.now.millis_since(share.used_at)
+    }
+
+    /// Opens a backup that lies in one folder.
+    ///
+    /// # Errors
+    /// When the catalog does not answer.
+    pub async fn open_folder(&self, folder: String) -> Result<(), CatalogError> {
+        self.open(&folder, async { Ok([folder.clone()].into()) })
+            .await
+    }
+
+    /// Opens the folders of a backup. `folders` is not polled if that is open already.
+    ///
+    /// # Errors
+    /// When `folders` fails, or the catalog does not answer.
+    pub async fn open(
+        &self,
+        backup: &str,
+        folders: impl Future<Output = Result<BTreeSet<String>, CatalogError>>,
+    ) -> Result<(), CatalogError> {
+        let (id, view) = (format!("{}/{backup}", self.region), self.catalog.view());
+        if let Some(known) = view.read(&id)? {
+            return self.renew(known).await;
+        }
+        let share = Share {
+            region: self.region.clone(),
+            folders: folders.await?,
+            used_at: self.now,
+        };
+        let ended = view.select(|share: &Share| self.age_ms(share) > LIFE_MS)?;
+        let txn = ended
+            .iter()
+            .take(16)
+            .fold(Txn::new(), |txn, old| txn.discard::<Share>(&old.id));
+        self.catalog.commit(txn.put(&id, &share)).await.map(drop)
+    }
+
+    async fn renew(&self, Stored { id, record, .. }: Stored<Share>) -> Result<(), CatalogError> {
+        if self.age_ms(&record) > LIFE_MS / 2 {
+            self.catalog
+                .commit(Txn::new().put(
+                    &id,
+                    &Share {
+                        used_at: self.now,
+                        ..record
+                    },
+                ))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the region may read this object.
+    pub(crate) async fn admit(&self, object: &str) -> Result<bool, CatalogError> {
+        let holds = |folder: &String| {
+            object
+                .strip_prefix(folder)
+                .is_some_and(|rest| rest.starts_with('/'))
+        };
+        let covers = |share: &Share| {
+            share.region == *self.region
+                && self.age_ms(share) <= LIFE_MS
+                && share.folders.iter().any(holds)
+        };
+        match self.catalog.view().find(covers)? {
+            Some(share) => self.renew(share).await.map(|()| true),
+            None => Ok(false),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_region_reads_only_the_folders_that_it_was_given_while_it_uses_them() {
+        let catalog = Catalog::in_memory();
+        let [west, south] = ["us-west-2", "sa-east-1"].map(|name| name.parse().unwrap());
+        let at = |region, hours: u64| Shares {
+            catalog: &catalog,
+            region,
+            now: UnixMillis(hours * 3_600_000),
+        };
+        at(&west, 0).open_folder("rds/a".into()).await.unwrap();
+        for (region, hours, object, is_open) in [
+            (&south, 0, "rds/a/1", false),
+            (&west, 0, "rds/ab/1", false),
+            (&west, 20, "rds/a/1", true),
+            (&west, 40, "rds/a/2", true),
+            (&west, 65, "rds/a/3", false),
+        ] {
+            assert_eq!(
+                at(region, hours).admit(object).await.unwrap(),
+                is_open,
+                "{object}"
+            );
+        }
+        at(&south, 65).open_folder("rds/b".into()).await.unwrap();
+        assert_eq!(catalog.view().list::<Share>().unwrap().len(), 1);
+    }
+}

@@ -1,0 +1,63 @@
+//! Opens the objects of a snapshot to the region that copies it.
+
+use std::collections::BTreeSet;
+
+use quorate_archive::{Archive, ArchiveError};
+use quorate_base::RegionName;
+use quorate_control::{Catalog, CatalogError};
+use quorate_neighbours::Shares;
+
+use super::copies::{Copied, MoveManifest};
+
+/// The parts of a node that answer other regions.
+#[derive(Clone)]
+pub struct Reception {
+    /// The catalog.
+    pub catalog: Catalog,
+    /// This region's archive.
+    pub archive: Option<Archive>,
+    /// The reader of the manifests of clusters' snapshots.
+    pub move_cluster_manifest: MoveManifest,
+}
+
+impl Reception {
+    /// A snapshot may have parts in the folders of earlier ones, which only its manifest tells.
+    pub(super) async fn share(
+        &self,
+        with: &RegionName,
+        snapshot: &impl Copied,
+    ) -> Result<(), CatalogError> {
+        let Some((object, reader)) = snapshot.root(self.move_cluster_manifest) else {
+            return Ok(());
+        };
+        let folders = async {
+            let parts = self
+                .parts(object, reader)
+                .await
+                .map_err(|error| CatalogError::Unavailable(error.to_string()))?;
+            let names = parts.iter().map(String::as_str).chain([object]);
+            Ok(BTreeSet::from_iter(names.filter_map(|name| {
+                Some(name.rsplit_once('/')?.0.to_owned())
+            })))
+        };
+        Shares::of(&self.catalog, with).open(object, folders).await
+    }
+
+    /// A lost or damaged manifest has none. The copy meets the same fault, and reports it.
+    async fn parts(
+        &self,
+        object: &str,
+        reader: Option<MoveManifest>,
+    ) -> Result<Vec<String>, ArchiveError> {
+        let Some((archive, reader)) = self.archive.as_ref().zip(reader) else {
+            return Ok(Vec::new());
+        };
+        match archive.fetch_part(&object.parse()?, 0, u64::MAX).await {
+            Ok((_, bytes)) => Ok(reader(&bytes, "")
+                .map(|(_, parts)| parts)
+                .unwrap_or_default()),
+            Err(ArchiveError::NotFound { .. } | ArchiveError::Corrupt { .. }) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Instances and clusters as the owners of secrets. A secret is written in its owner's transaction, and goes with it.
+
+use quorate_control::{CatalogError, Stored, Txn, View};
+use quorate_secrets::{Database, Databases};
+use quorate_wire::tags::Tag;
+
+use crate::catalogue::Program;
+use crate::clusters::model::{Cluster, ClusterStatus};
+use crate::clusters::records;
+use crate::model::{Instance, PasswordVerifier, Status};
+
+/// RDS's side of managed master passwords.
+pub struct MasterPasswords;
+
+fn instance_of(view: &View, secret: &str) -> Result<Option<Stored<Instance>>, CatalogError> {
+    view.find(|it: &Instance| it.settings.master_secret.as_deref() == Some(secret))
+}
+
+fn cluster_of(view: &View, secret: &str) -> Result<Option<Stored<Cluster>>, CatalogError> {
+    view.find(|it: &Cluster| it.settings.master_secret.as_deref() == Some(secret))
+}
+
+impl Databases for MasterPasswords {
+    fn find(&self, view: &View, secret: &str) -> Result<Option<Database>, CatalogError> {
+        let lacks = |applied: Option<String>, wanted: &PasswordVerifier| {
+            applied.is_some_and(|applied| applied != wanted.fingerprint())
+        };
+        let by_key = |tags: Vec<Tag>| tags.into_iter().map(|tag| (tag.key, tag.value)).collect();
+        if let Some(Stored { id, record, .. }) = instance_of(view, secret)? {
+            return Ok(Some(Database {
+                arn_tag: "aws:rds:primaryDBInstanceArn",
+                resource: format!("db:{id}"),
+                tags: by_key(record.tags),
+                is_available: record.status == Status::Available,
+                awaits_password: record.pending.master_verifier.is_some()
+                    || lacks(record.credentials_applied, &record.settings.master_verifier),
+            }));
+        }
+        Ok(
+            cluster_of(view, secret)?.map(|Stored { id, record, .. }| Database {
+                arn_tag: "aws:rds:primaryDBClusterArn",
+                resource: format!("cluster:{id}"),
+                tags: by_key(record.tags),
+                is_available: record.status == ClusterStatus::Available,
+                // A cluster without a writer has no engine, and its next one takes the password before it serves.
+                awaits_password: record.pending.master_verifier.is_some()
+                    || (record.writer.is_some()
+                        && lacks(record.credentials_applied, &record.settings.master_verifier)),
+            }),
+        )
+    }
+
+    fn set_password(
+        &self,
+        view: &View,
+        secret: &str,
+        password: &str,
+    ) -> Result<Option<Txn>, CatalogError> {
+        let verifier = |version: &str| Some(Program::of_version(version).verifier(password));
+        if let Some(owner) = instance_of(view, secret)? {
+            let mut record = owner.record.clone();
+            record.pending.master_verifier = verifier(&record.settings.engine_version);
+            record.pending.apply_now = true;
+            return Ok(Some(Txn::new().replace(&owner, &record)));
+        }
+        Ok(cluster_of(view, secret)?.map(|owner| {
+            let mut record = owner.record.clone();
+            record.pending.master_verifier = verifier(&record.settings.engine_version);
+            record.pending.apply_now = true;
+            records::change(&owner, &record)
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests;

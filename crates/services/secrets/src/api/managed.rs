@@ -1,0 +1,253 @@
+//! The operations on master passwords.
+
+use std::time::Duration;
+
+use quorate_wire::frame::{Refusal, Reply, by_position, date, require};
+use serde_json::{Map, Value, json};
+
+use quorate_base::{Arn, UnixMillis};
+use quorate_control::{Stored, Txn, retry};
+use quorate_kms::require_usable;
+
+use super::refusal;
+use super::service::{CURRENT, PREVIOUS, Request};
+use crate::api::model::Op;
+use crate::databases::Database;
+use crate::managed::{Secret, SecretVersion, name_of};
+use crate::schedule::Schedule;
+
+const PENDING: &str = "AWSPENDING";
+/// For so long after a rotation, readers wait for the new password rather than get one that is about to stop working.
+const ROTATION_WAIT_MS: u64 = 5_000;
+const LOOK_PAUSE: Duration = Duration::from_millis(20);
+
+impl Request<'_> {
+    pub(super) async fn answer_managed(&self, operation: Op) -> Reply {
+        match operation {
+            Op::GetSecretValue => self.value().await,
+            Op::DescribeSecret => self.describe().await,
+            Op::ListSecretVersionIds => self.versions().await,
+            Op::GetResourcePolicy => self.policy().await,
+            Op::RotateSecret => self.rotate().await,
+            Op::CancelRotateSecret => self.reschedule(Schedule::default()).await,
+            Op::TagResource | Op::UntagResource => self.change_tags().await,
+            other => self.secret().await.and(Err(refusal::not_offered(other))),
+        }
+    }
+
+    fn database(&self, secret: &str) -> Result<Option<Database>, Refusal> {
+        Ok(self.service.databases.find(self.catalog.view(), secret)?)
+    }
+
+    async fn change_tags(&self) -> Reply {
+        let stored = self.secret().await?;
+        let mut record = stored.record.clone();
+        let inherited = self.database(&stored.id)?.map(|database| database.tags);
+        let change = self.tag_change()?;
+        require(
+            !change
+                .added
+                .keys()
+                .any(|key| key.to_ascii_lowercase().starts_with("aws:")),
+            || "Tags that begin with aws: are reserved.".into(),
+        )?;
+        record.tags = Some(change.apply(&record.tags.or(inherited).unwrap_or_default())?);
+        self.catalog
+            .commit(Txn::new().replace(&stored, &record))
+            .await?;
+        Ok(json!({}))
+    }
+
+    /// The secret that is asked for by its name, its ARN, or its ARN without the letters at its end.
+    pub(super) async fn secret(&self) -> Result<Stored<Secret>, Refusal> {
+        let asked = self.input.secret_id.text().ok_or_else(|| {
+            Refusal::Invalid("You must provide a value for the SecretId parameter.".into())
+        })?;
+        let asked = asked.strip_prefix(&self.arn("")).unwrap_or(asked);
+        let secrets = self.catalog.list::<Secret>().await?;
+        let mut secrets = secrets.into_iter();
+        secrets
+            .find(|secret| secret.id == asked || name_of(&secret.id) == asked)
+            .ok_or_else(refusal::not_found)
+    }
+
+    /// The secret, and whether its newest password is still on its way to the engine.
+    async fn staged(&self) -> Result<(Stored<Secret>, bool), Refusal> {
+        let secret = self.secret().await?;
+        let is_pending = secret.record.previous.is_some()
+            && self
+                .database(&secret.id)?
+                .is_some_and(|database| database.awaits_password);
+        Ok((secret, is_pending))
+    }
+
+    async fn value(&self) -> Result<Value, Refusal> {
+        let (stage, version) = (
+            self.input.version_stage.text(),
+            self.input.version_id.text(),
+        );
+        let waits = version.is_none() && stage != Some(PENDING);
+        let (Stored { id, record, .. }, is_pending) = loop {
+            let (secret, is_pending) = self.staged().await?;
+            // In either direction: another host's clock may be ahead.
+            let age_ms = UnixMillis::now().0.abs_diff(secret.record.changed_at.0);
+            if !(waits && is_pending && age_ms < ROTATION_WAIT_MS) {
+                break (secret, is_pending);
+            }
+            tokio::time::sleep(LOOK_PAUSE).await;
+        };
+        require_usable(self.catalog.view(), record.key.as_deref())
+            .map_err(refusal::of_decryption)?;
+        let mut versions = versions(&record, is_pending);
+        let found = versions.find(|(name, known)| {
+            version.is_none_or(|asked| asked == known.id)
+                && stage.map_or(version.is_some() || *name == CURRENT, |asked| {
+                    asked == *name
+                })
+        });
+        let (stage, version) = found.ok_or_else(refusal::no_version)?;
+        let value = json!({ "username": record.username, "password": version.password });
+        Ok(json!({
+            "ARN": self.arn(&id),
+            "Name": name_of(&id),
+            "VersionId": version.id,
+            "SecretString": value.to_string(),
+            "VersionStages": [stage],
+            "CreatedDate": date(record.changed_at),
+        }))
+    }
+
+    async fn describe(&self) -> Result<Value, Refusal> {
+        let (Stored { id, record, .. }, is_pending) = self.staged().await?;
+        let stages: Map<String, Value> = versions(&record, is_pending)
+            .map(|(stage, version)| (version.id.clone(), json!([stage])))
+            .collect();
+        let mut described = self.entry(&id, &record)?;
+        described["VersionIdsToStages"] = Value::Object(stages);
+        Ok(described)
+    }
+
+    pub(super) fn entry(&self, id: &str, record: &Secret) -> Result<Value, Refusal> {
+        let mut tags = vec![json!({ "Key": "aws:secretsmanager:owningService", "Value": "rds" })];
+        if let Some(database) = self.database(id)? {
+            let owner = Arn {
+                service: String::from("rds"),
+                region: self.call.region.clone(),
+                account: self.call.account.clone(),
+                resource: database.resource,
+            };
+            tags.push(json!({ "Key": database.arn_tag, "Value": owner.to_string() }));
+            let own = record.tags.as_ref().unwrap_or(&database.tags);
+            tags.extend(
+                own.iter()
+                    .map(|(key, value)| json!({ "Key": key, "Value": value })),
+            );
+        }
+        let mut entry = json!({
+            "ARN": self.arn(id),
+            "Name": name_of(id),
+            "Description": "The master user's password of a database that RDS manages.",
+            "RotationEnabled": true,
+            "RotationRules": record.schedule.shape(),
+            "LastChangedDate": date(record.changed_at),
+            "CreatedDate": date(record.created_at),
+            "OwningService": "rds",
+            "Tags": tags,
+        });
+        if let Some(key) = &record.key {
+            entry["KmsKeyId"] = json!(key);
+        }
+        if record.previous.is_some() {
+            entry["LastRotatedDate"] = json!(date(record.changed_at));
+        }
+        Ok(entry)
+    }
+
+    async fn versions(&self) -> Result<Value, Refusal> {
+        let (Stored { id, record, .. }, is_pending) = self.staged().await?;
+        let listed: Vec<Value> = versions(&record, is_pending)
+            .map(|(stage, version)| json!({ "VersionId": version.id, "VersionStages": [stage] }))
+            .collect();
+        let (page, next) = self.pager()?.cut(by_position(listed));
+        Ok(
+            json!({ "ARN": self.arn(&id), "Name": name_of(&id), "Versions": page, "NextToken": next }),
+        )
+    }
+
+    async fn policy(&self) -> Result<Value, Refusal> {
+        let id = self.secret().await?.id;
+        Ok(json!({ "ARN": self.arn(&id), "Name": name_of(&id) }))
+    }
+
+    /// Takes the rules that come with the request, and changes the password unless it is told to wait for them.
+    async fn rotate(&self) -> Result<Value, Refusal> {
+        let schedule = Schedule::read(self.input.rotation_rules.get())
+            .map_err(|why| Refusal::Invalid(why.into()))?;
+        let waits = self.input.rotate_immediately.get() == Some(&false);
+        let kept = match schedule {
+            Some(schedule) => Some(self.reschedule(schedule).await?),
+            None => None,
+        };
+        match kept {
+            Some(kept) if waits => Ok(kept),
+            _ => self.change_password().await,
+        }
+    }
+
+    /// Gives the secret other rules. RDS's secrets are never without.
+    async fn reschedule(&self, schedule: Schedule) -> Result<Value, Refusal> {
+        retry(|| async {
+            let secret = self.secret().await?;
+            let mut record = secret.record.clone();
+            record.schedule = schedule.clone();
+            self.catalog
+                .commit(Txn::new().replace(&secret, &record))
+                .await?;
+            Ok(self.named(&secret.id, &record))
+        })
+        .await
+    }
+
+    fn named(&self, id: &str, record: &Secret) -> Value {
+        json!({ "ARN": self.arn(id), "Name": name_of(id), "VersionId": record.current.id })
+    }
+
+    /// Gives the secret another password, and its instance or cluster the order to take it.
+    async fn change_password(&self) -> Result<Value, Refusal> {
+        retry(|| async {
+            let secret = self.secret().await?;
+            require_usable(self.catalog.view(), secret.record.key.as_deref())
+                .map_err(refusal::of_encryption)?;
+            let rotated = secret.record.rotated();
+            let order = self.service.databases.set_password(
+                self.catalog.view(),
+                &secret.id,
+                &rotated.current.password,
+            )?;
+            self.catalog
+                .commit(
+                    order
+                        .ok_or_else(refusal::not_found)?
+                        .replace(&secret, &rotated),
+                )
+                .await?;
+            Ok(self.named(&secret.id, &rotated))
+        })
+        .await
+    }
+}
+
+/// The versions of a secret with their stages.
+fn versions(
+    secret: &Secret,
+    is_pending: bool,
+) -> impl Iterator<Item = (&'static str, &SecretVersion)> {
+    let stages = if is_pending {
+        [PENDING, CURRENT]
+    } else {
+        [CURRENT, PREVIOUS]
+    };
+    stages
+        .into_iter()
+        .zip(std::iter::once(&secret.current).chain(&secret.previous))
+}

@@ -1,0 +1,145 @@
+//! The service: from a call to its operation, and the side that answers where Secrets Manager is forwarded.
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use quorate_wire::access::Need;
+use quorate_wire::error::bad;
+use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal, Reply, TagChange};
+
+use quorate_base::RegionName;
+use quorate_control::{Catalog, retry};
+use quorate_wire::service::{Call, Side};
+
+use super::OwnSecret;
+use crate::api::model::{Input, Op};
+use crate::databases::Databases;
+use crate::managed::arn;
+
+pub(super) const CURRENT: &str = "AWSCURRENT";
+pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
+
+/// Secrets Manager, in all regions that this gateway serves.
+pub struct SecretsService {
+    regions: BTreeMap<RegionName, Catalog>,
+    pub(super) databases: &'static dyn Databases,
+    pub(super) is_forwarded: bool,
+}
+
+/// One call to one region.
+pub(super) struct Request<'a> {
+    pub(super) service: &'a SecretsService,
+    pub(super) call: &'a Call,
+    pub(super) catalog: &'a Catalog,
+    pub(super) input: &'a Input,
+}
+
+impl Request<'_> {
+    pub(super) fn arn(&self, id: &str) -> String {
+        arn(&self.call.region, &self.call.account, id)
+    }
+
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+        TagChange::read(&self.input.tags, &self.input.tag_keys)
+    }
+
+    async fn dispatch(&self, operation: Op) -> Reply {
+        match (operation, self.own()?) {
+            (Op::CreateSecret, _) => self.create().await,
+            (Op::ListSecrets, _) => self.list(),
+            (_, Some(own)) => self.answer_own(operation, &own).await,
+            (_, None) => self.answer_managed(operation).await,
+        }
+    }
+}
+
+impl SecretsService {
+    /// `is_forwarded` says whether another endpoint has the secrets that these regions lack.
+    pub fn new(
+        regions: impl IntoIterator<Item = (RegionName, Catalog)>,
+        databases: &'static dyn Databases,
+        is_forwarded: bool,
+    ) -> SecretsService {
+        SecretsService {
+            regions: regions.into_iter().collect(),
+            databases,
+            is_forwarded,
+        }
+    }
+
+    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
+        let call = parsed.call;
+        let unserved = || {
+            Refusal::coded(
+                "InvalidRequestException",
+                format!("This gateway does not serve {}.", call.region),
+            )
+        };
+        Ok(Request {
+            service: self,
+            call,
+            catalog: self.regions.get(&call.region).ok_or_else(unserved)?,
+            input: &parsed.input,
+        })
+    }
+
+    /// As `read`, with a view that is up to date.
+    async fn read_fresh<'a>(
+        &'a self,
+        parsed: &'a Parsed<'a, Self>,
+    ) -> Result<Request<'a>, Refusal> {
+        let request = self.read(parsed)?;
+        request.catalog.read::<OwnSecret>("").await?;
+        Ok(request)
+    }
+}
+
+impl Api for SecretsService {
+    const SIGNING_NAME: &'static str = "secretsmanager";
+    const TARGET: Option<&'static str> = Some("secretsmanager.");
+    const FORMAT: Format = Format::Json11;
+    const CODES: Codes = Codes {
+        unreadable: bad("SerializationException"),
+        bad_token: bad("InvalidNextTokenException"),
+        conflict: bad("ResourceExistsException"),
+        unavailable: (StatusCode::INTERNAL_SERVER_ERROR, "InternalServiceError"),
+        ..Codes::with_invalid("InvalidParameterException")
+    };
+    type Op = Op;
+    type Input = Input;
+
+    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+        let input = &parsed.input;
+        let name = input.secret_id.text().and_then(|id| id.rsplit(':').next());
+        // Secrets from before the service was forwarded stay readable.
+        let is_own = matches!(
+            self.read(parsed).and_then(|request| request.own()),
+            Ok(Some(_))
+        );
+        if is_own || name.is_some_and(|name| name.starts_with("rds!")) {
+            Side::Here
+        } else if parsed.operation == Op::ListSecrets
+            && input.next_token.get().is_none()
+            && input.filters.items().is_empty()
+        {
+            Side::Both("SecretList")
+        } else {
+            Side::There
+        }
+    }
+
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        self.read_fresh(parsed).await?.needs(parsed.operation).await
+    }
+
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        retry(|| async {
+            self.read_fresh(parsed)
+                .await?
+                .dispatch(parsed.operation)
+                .await
+        })
+        .await
+        .map(Output::Json)
+    }
+}

@@ -1,0 +1,32 @@
+//! The databases whose master passwords are secrets.
+
+use quorate_control::{CatalogError, Txn, View};
+use quorate_wire::frame::TagMap;
+
+/// The instance or cluster of one secret.
+pub struct Database {
+    /// The key of the tag that has its ARN. AWS's rotation functions look for it.
+    pub arn_tag: &'static str,
+    /// The end of its ARN, as in `db:shop`.
+    pub resource: String,
+    /// Its tags.
+    pub tags: TagMap,
+    /// Whether it can take a password at once.
+    pub is_available: bool,
+    /// Whether the newest password has not reached its engine.
+    pub awaits_password: bool,
+}
+
+/// RDS, as Secrets Manager sees it. Both methods take a secret's id, and give none if no database has that secret.
+pub trait Databases: Send + Sync {
+    /// The secret's database.
+    fn find(&self, view: &View, secret: &str) -> Result<Option<Database>, CatalogError>;
+
+    /// A transaction that orders the database to take a password.
+    fn set_password(
+        &self,
+        view: &View,
+        secret: &str,
+        password: &str,
+    ) -> Result<Option<Txn>, CatalogError>;
+}

@@ -1,0 +1,14 @@
+//! Secrets Manager: users' secrets, and the master passwords that RDS keeps.
+//!
+//! Owns the secrets' records. Must not know instances or clusters: it reaches them through [`Databases`].
+
+mod api;
+mod controller;
+mod databases;
+mod managed;
+mod schedule;
+
+pub use api::SecretsService;
+pub use controller::SecretsController;
+pub use databases::{Database, Databases};
+pub use managed::{Secret, arn, new_id};
