@@ -31,7 +31,7 @@ WORDS = {
     "neighbours": ("across_regions", "region_links"),
     "oracle": ("prove",),
     "packaging": ("test_archive.py", "test_image", "kubernetes", "package"),
-    "policy": ("access", "kms_rights"),
+    "policy": ("access", "kms_rights", "permissions"),
     "postgres": ("equal_copies", "extensions", "logical_slots", "major_upgrades", "multi_az", "postgres"),
     "quorate": ("first_steps", "mode_for_tests", "region"),
     "rds": ("instances", "members", "multi_az", "parameters", "point_in_time", "read_replicas", "snapshots"),

@@ -1,0 +1,162 @@
+"""Makes RDS's resources. Each function returns the spellings of its resource."""
+
+from botocore import xform_name
+
+from harness.aws import MASTER, PASSWORD
+from harness.database import Database
+
+from .make_small import LOGIN
+from .values import AURORA, CLASS, INSTANCE, SELECT, SUBNETS, TOPIC
+
+
+def described(api, noun, name):
+    (found,) = getattr(api, xform_name(f"Describe{noun}s"))(**{f"{noun}Identifier": name})[f"{noun}s"]
+    return found
+
+
+def status(api, noun, name):
+    return described(api, noun, name)["DBInstanceStatus" if noun == "DBInstance" else "Status"]
+
+
+def _available(site, noun, name=None):
+    api, name = site.api("rds"), name or site.name
+    site.wait(lambda: status(api, noun, name) == "available", pause=0.2)
+    return described(api, noun, name)
+
+
+def _restorable(site, noun, name):
+    site.wait(lambda: "LatestRestorableTime" in described(site.api("rds"), noun, name), pause=0.2)
+    _available(site, noun, name)
+
+
+def _encrypted(site):
+    return {"StorageEncrypted": True, "KmsKeyId": site.of("key", "arn"), "Tags": site.tags}
+
+
+def _notes(site):
+    return f"create table notes as select '{site.marker}'::text as note"
+
+
+def instance(site):
+    api, named = site.api("rds"), {"DBInstanceIdentifier": site.name}
+    backups = {"BackupRetentionPeriod": 1, "TagSpecifications": [{"ResourceType": "auto-backup", "Tags": site.tags}]}
+    api.create_db_instance(
+        **named, **INSTANCE, **_encrypted(site), **backups, MasterUserPassword=PASSWORD, DBName="shop"
+    )
+    found = _available(site, "DBInstance")
+    database = Database(site.world.region, found)
+    database.serves()
+    database.ask(_notes(site))
+    _restorable(site, "DBInstance", site.name)
+    (automated,) = api.describe_db_instance_automated_backups(**named)["DBInstanceAutomatedBackups"]
+    return {
+        "arn": found["DBInstanceArn"],
+        "id": found["DbiResourceId"],
+        "backups": automated["DBInstanceAutomatedBackupsArn"],
+        "log": api.describe_db_log_files(**named)["DescribeDBLogFiles"][0]["LogFileName"],
+        "contents": lambda: database.ask(SELECT),
+    }
+
+
+def cluster(site):
+    site.api("rds").create_db_cluster(
+        DBClusterIdentifier=site.name,
+        **AURORA,
+        **_encrypted(site),
+        MasterUsername=MASTER,
+        ManageMasterUserPassword=True,
+        MasterUserSecretKmsKeyId=site.of("key", "arn"),
+        DatabaseName="shop",
+        EnableHttpEndpoint=True,
+    )
+    found = _available(site, "DBCluster")
+    return {
+        "arn": found["DBClusterArn"],
+        "id": found["DbClusterResourceId"],
+        "secret": found["MasterUserSecret"]["SecretArn"],
+        "scalable": f"cluster:{site.name}",
+    }
+
+
+def writer(site):
+    site.api("rds").create_db_instance(
+        DBInstanceIdentifier=site.name, DBClusterIdentifier=site.of("cluster"), **AURORA, **CLASS, Tags=site.tags
+    )
+    found = _available(site, "DBInstance")
+    login = {"resourceArn": site.of("cluster", "arn"), "secretArn": site.of("cluster", "secret"), "database": "shop"}
+    execute = site.api("rds-data").execute_statement
+    for sql in (_notes(site), f"create user {LOGIN} password '{PASSWORD}'", f"grant all on notes to {LOGIN}"):
+        execute(**login, sql=sql)
+    _restorable(site, "DBCluster", site.of("cluster"))
+    return {"arn": found["DBInstanceArn"], "contents": lambda: execute(**login, sql=SELECT)["records"]}
+
+
+def snapshot(site):
+    api = site.api("rds")
+    if site.is_spare:
+        api.copy_db_snapshot(SourceDBSnapshotIdentifier=site.of("snapshot"), TargetDBSnapshotIdentifier=site.name)
+    else:
+        asked = {"DBInstanceIdentifier": site.of("db"), "DBSnapshotIdentifier": site.name, "Tags": site.tags}
+        site.wait(lambda: api.create_db_snapshot(**asked), quiet=(api.exceptions.InvalidDBInstanceStateFault,))
+    return {"arn": _available(site, "DBSnapshot")["DBSnapshotArn"]}
+
+
+def _on_cluster(site, create, **asked):
+    """Creates a part of the cluster, once that has its data and is not busy."""
+    site.of("writer")
+    asked |= {"DBClusterIdentifier": site.of("cluster"), "Tags": site.tags}
+    return site.wait(lambda: create(**asked), quiet=(site.api("rds").exceptions.InvalidDBClusterStateFault,))
+
+
+def cluster_snapshot(site):
+    _on_cluster(site, site.api("rds").create_db_cluster_snapshot, DBClusterSnapshotIdentifier=site.name)
+    return {"arn": _available(site, "DBClusterSnapshot")["DBClusterSnapshotArn"]}
+
+
+def cluster_endpoint(site):
+    create = site.api("rds").create_db_cluster_endpoint
+    _on_cluster(site, create, DBClusterEndpointIdentifier=site.name, EndpointType="ANY")
+    return {"arn": _available(site, "DBClusterEndpoint")["DBClusterEndpointArn"]}
+
+
+def _version(site, engine):
+    return site.api("rds").describe_db_engine_versions(Engine=engine, DefaultOnly=True)["DBEngineVersions"][0]
+
+
+def parameters(site):
+    family = _version(site, "postgres")["DBParameterGroupFamily"]
+    made = site.api("rds").create_db_parameter_group(
+        DBParameterGroupName=site.name, DBParameterGroupFamily=family, Description="some", Tags=site.tags
+    )
+    return {"arn": made["DBParameterGroup"]["DBParameterGroupArn"], "family": family}
+
+
+def cluster_parameters(site):
+    family = _version(site, AURORA["Engine"])["DBParameterGroupFamily"]
+    made = site.api("rds").create_db_cluster_parameter_group(
+        DBClusterParameterGroupName=site.name, DBParameterGroupFamily=family, Description="some", Tags=site.tags
+    )
+    return {"arn": made["DBClusterParameterGroup"]["DBClusterParameterGroupArn"]}
+
+
+def options(site):
+    major = _version(site, "postgres")["MajorEngineVersion"]
+    engine = {"EngineName": "postgres", "MajorEngineVersion": major}
+    made = site.api("rds").create_option_group(
+        OptionGroupName=site.name, **engine, OptionGroupDescription="some", Tags=site.tags
+    )
+    return {"arn": made["OptionGroup"]["OptionGroupArn"], "major": major}
+
+
+def subnets(site):
+    made = site.api("rds").create_db_subnet_group(
+        DBSubnetGroupName=site.name, DBSubnetGroupDescription="first", SubnetIds=SUBNETS, Tags=site.tags
+    )
+    return {"arn": made["DBSubnetGroup"]["DBSubnetGroupArn"]}
+
+
+def subscription(site):
+    made = site.api("rds").create_event_subscription(
+        SubscriptionName=site.name, SnsTopicArn=TOPIC, SourceType="db-instance", Tags=site.tags
+    )
+    return {"arn": made["EventSubscription"]["EventSubscriptionArn"]}

@@ -1,0 +1,12 @@
+"""The routes that a Deny leaves open, as at AWS. docs/security.md has the same list."""
+
+import enum
+
+
+class Open(enum.Enum):
+    UNNAMED = "A request that names no partition key or attribute passes a Deny on `LeadingKeys` or `Attributes`."
+    COPY = "An existing copy is a resource of its own, with its own ARN, tags and policy."
+    LISTS = "Lists, metrics, events and the audit trail show names and settings."
+    MANAGING = "A Deny on a KMS key stops neither managing a resource nor using a running engine."
+    # The check never takes this route: its calls of IAM aim at the tenants' entities, and not at its user.
+    IAM = "The permission to change IAM lifts any Deny."

@@ -1,0 +1,68 @@
+"""Two regions with the resources of both tenants. It turns symbols into names, and makes the users."""
+
+import itertools
+import threading
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+
+from harness.access import allow, policy
+
+from . import faults
+from .caller import Caller
+from .calls import BUCKET, EAST, MINE, SPARE, THEIRS, substitute
+from .kinds import KINDS, refs_of
+from .site import Site
+
+BUILDERS = 4
+
+
+class World:
+    def __init__(self, region):
+        """Fills a running installation of `REGIONS`."""
+        self.region, self.admin = region, Caller(region)
+        self.bucket = region.data / "archive" / "buckets" / BUCKET
+        self._made, self._users = {}, {}
+        self._locks, self._numbers = defaultdict(threading.Lock), itertools.count(1)
+        self.bucket.mkdir(parents=True)
+        # Written once, before the builders read it.
+        region.ca_file()
+        with ThreadPoolExecutor(BUILDERS) as pool:
+            list(pool.map(self.spellings, refs_of(MINE, THEIRS)))
+
+    def fresh_name(self, kind):
+        return f"{'alias/' if kind == 'alias' else ''}{SPARE}-{next(self._numbers)}"
+
+    def spellings(self, ref):
+        """All spellings of a resource, which is made at its first use. A function stands for one that changes."""
+        ref = ref.spelled("name")
+        with self._locks[ref]:
+            if ref not in self._made:
+                name = self.fresh_name(ref.kind) if ref.tenant == SPARE else ref.name
+                made = {"name": name} | KINDS[ref.kind].make(Site(self, ref, name))
+                self._made[ref] = made | {"capitals": made["name"].upper()}
+            return self._made[ref]
+
+    def spell(self, ref):
+        spellings = self.spellings(ref)
+        if ref.spelling in faults.SELECTIONS and ref.spelling not in spellings:
+            written = substitute(faults.template(ref, ref.spelling), self.spell)
+            made = self.admin.client("fis", ref.region).create_experiment_template(**written)
+            spellings[ref.spelling] = made["experimentTemplate"]["id"]
+        value = spellings[ref.spelling]
+        return value() if callable(value) else value
+
+    def forget(self, ref):
+        """The next use of this spare resource makes a new one. Returns the old one's name."""
+        return self._made.pop(ref)["name"]
+
+    def user(self, deny):
+        """The caller who may do everything but for this Deny."""
+        if deny not in self._users:
+            iam, named = self.admin.client("iam", EAST), {"UserName": deny.user}
+            iam.create_user(**named)
+            for number, statement in enumerate([allow("*"), *substitute(deny.statements(), self.spell)]):
+                made = iam.create_policy(PolicyName=f"{deny.user}-{number}", PolicyDocument=policy(statement))
+                iam.attach_user_policy(**named, PolicyArn=made["Policy"]["Arn"])
+            key = iam.create_access_key(**named)["AccessKey"]
+            self._users[deny] = Caller(self.region, key["AccessKeyId"], key["SecretAccessKey"])
+        return self._users[deny]
