@@ -15,7 +15,7 @@ from permissions.denies import DENIES, ByArn, ByAttribute, ByKey, ByLeadingKey, 
 from permissions.operations import offered, words
 from permissions.player import Player
 from permissions.workload import draw_seed, drawer
-from permissions.world import World
+from permissions.world import SETTINGS, World
 
 pytestmark = pytest.mark.rotates(2, "two regions with every kind of resource")
 needs_no_region = pytest.mark.always("needs no region")
@@ -129,7 +129,7 @@ def test_the_checker_names_a_change_and_the_call_that_made_it():
 
 @pytest.fixture(scope="module")
 def player(make_region):
-    region = make_region(REGIONS)
+    region = make_region(REGIONS, **SETTINGS)
     region.start()
     return Player(World(region))
 
@@ -137,14 +137,20 @@ def player(make_region):
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("seed", SEEDS, ids=lambda seed: draw_deny(seed).name)
 def test_a_deny_holds_on_every_route_and_refuses_nothing_else(player, seed):
-    findings = player.play(seed) + player.changes()
+    findings = player.play(seed)
     assert not findings, "\n".join([f"seed {seed}", *map(str, findings)])
 
 
 @pytest.mark.timeout(600)
+def test_the_seeds_have_changed_no_denied_resource(player):
+    findings = player.changes()
+    assert not findings, "\n".join(map(str, findings))
+
+
+@pytest.mark.timeout(600)
 def test_the_comparison_sees_changed_settings_and_data(player):
-    table, replica = Ref("table", THEIRS, WEST), Ref("replica", THEIRS, WEST)
+    table, scaled = Ref("table", THEIRS, WEST), Ref("scaled", THEIRS, WEST)
     api = player.world.admin.client("dynamodb", WEST)
     api.update_table(TableName=table.name, DeletionProtectionEnabled=True)
-    api.put_item(TableName=replica.name, Item={"pk": {"S": "one"}, "sk": {"S": "more"}})
-    assert {table.name, replica.name} <= {finding.subject for finding in player.changes(patience_s=0)}
+    api.put_item(TableName=scaled.name, Item={"pk": {"S": "one"}, "sk": {"S": "more"}})
+    assert {table.name, scaled.name} <= {finding.subject for finding in player.changes(patience_s=0)}

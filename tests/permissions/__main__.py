@@ -13,7 +13,7 @@ from .calls import REGIONS
 from .coverage import Coverage
 from .denies import draw_deny
 from .player import Player
-from .world import World
+from .world import SETTINGS, World
 
 # Keys, secrets and IAM's entities are left behind, and a region has quotas for them.
 SEEDS_OF_A_WORLD_MAX = 200
@@ -34,7 +34,7 @@ def parse():
 
 def play(seeds, coverage, traces):
     """Plays seeds in a new world, and returns those with findings."""
-    region, failed = Region(REGIONS, window_hour_utc=far_hour()), []
+    region, failed = Region(REGIONS, window_hour_utc=far_hour(), **SETTINGS), []
     try:
         region.start()
         player = Player(World(region), coverage)

@@ -60,7 +60,7 @@ class Trait(enum.Flag):
     DEFERRED = enum.auto()
     # It acts in both regions.
     SPANS = enum.auto()
-    # It names a resource of the other region where AWS takes none, so any error will do.
+    # It names a resource of the other region where Quorate takes none, so any error will do.
     MISDIRECTED = enum.auto()
     # It takes seconds if it is accepted.
     SLOW = enum.auto()

@@ -71,18 +71,23 @@ def breach_of(deny, steps):
     aim, expected = first.call.aim, deny.expect(first.call)
     if expected not in _MAY_SHOW and any(deny.marker in repr(step.answer) for step in steps):
         return Breach.LEAK
-    if expected is Expect.REFUSAL:
-        deciding = steps if Trait.DEFERRED in first.call.traits else [first]
-        if not any(step.error for step in deciding) or (_ADMITTED.match(first.error) and _is_plain(first.call)):
-            return Breach.ACCEPTED
+    if expected is Expect.REFUSAL and _has_passed(steps):
+        return Breach.ACCEPTED
     is_allowed = expected is Expect.SERVICE or (expected is Open.UNNAMED and aim.tenant == MINE)
     is_valid = Trait.MISDIRECTED not in first.call.traits
     return Breach.REFUSED if is_allowed and is_valid and any(step.is_refused for step in steps) else None
 
 
-def _is_plain(call):
-    """In other calls, the state of one of the user's own resources may be checked before the Deny."""
-    return call.service == "dynamodb" or len(call.arguments) == 1
+def _has_passed(steps):
+    first, call = steps[0], steps[0].call
+    if first.error:
+        # With more members, the state of one of the user's own resources may be checked before the Deny.
+        return bool(_ADMITTED.match(first.error)) and (call.service == "dynamodb" or len(call.arguments) == 1)
+    if Trait.DEFERRED in call.traits:
+        return not any(step.is_refused for step in steps)
+    # Some descriptions answer a spelling that they do not take with an empty list.
+    members = [value for name, value in first.answer.items() if name != "ResponseMetadata"]
+    return not (call.operation.startswith("Describe") and members == [[]])
 
 
 def check_sequence(deny, steps):

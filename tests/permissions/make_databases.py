@@ -40,18 +40,19 @@ def _notes(site):
 def instance(site):
     api, named = site.api("rds"), {"DBInstanceIdentifier": site.name}
     backups = {"BackupRetentionPeriod": 1, "TagSpecifications": [{"ResourceType": "auto-backup", "Tags": site.tags}]}
-    api.create_db_instance(
+    made = api.create_db_instance(
         **named, **INSTANCE, **_encrypted(site), **backups, MasterUserPassword=PASSWORD, DBName="shop"
-    )
+    )["DBInstance"]
+    spellings = {"arn": made["DBInstanceArn"], "id": made["DbiResourceId"]}
+    if site.is_spare:
+        return spellings
     found = _available(site, "DBInstance")
     database = Database(site.world.region, found)
     database.serves()
     database.ask(_notes(site))
     _restorable(site, "DBInstance", site.name)
     (automated,) = api.describe_db_instance_automated_backups(**named)["DBInstanceAutomatedBackups"]
-    return {
-        "arn": found["DBInstanceArn"],
-        "id": found["DbiResourceId"],
+    return spellings | {
         "backups": automated["DBInstanceAutomatedBackupsArn"],
         "log": api.describe_db_log_files(**named)["DescribeDBLogFiles"][0]["LogFileName"],
         "contents": lambda: database.ask(SELECT),

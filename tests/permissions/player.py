@@ -14,7 +14,7 @@ from .state import is_settled, read_state
 from .sweeper import Sweeper
 from .workload import draw_seed
 
-SETTLE_S = 30
+SETTLE_S = 60
 
 
 class Sequence:

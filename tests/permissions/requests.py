@@ -8,7 +8,7 @@ from harness.kms import sse
 from .calls import EAST, MINE, READING, REGIONS, SPARE, Call, Fresh, Ref, Trait, other, symbols
 from .kinds import KINDS
 from .operations import lookup, members, required, words
-from .slots import FILTERS, ONE_OF, aims_of, slots_of
+from .slots import CROSSING, FILTERS, ONE_OF, aims_of, slots_of
 from .values import EXTRAS, VALUES, Part, sample
 
 # Later calls could not use the resource, so the user's own is a spare one.
@@ -76,20 +76,21 @@ def draw(rng, tenant, service, operation):
     if not aims:
         return build(service, operation, rng.choice(REGIONS))
     needed = [*required(service, operation), *ONE_OF.get(operation, ())]
-    weights = [6 if member in needed and not slot.is_new else 1 for member, slot in aims.items()]
+    main = [*needed, *sources(service, operation)]
+    weights = [6 if member in main and not slot.is_new else 1 for member, slot in aims.items()]
     ((member, slot),) = rng.choices(list(aims.items()), weights)
     kind = rng.choice([slot.kinds[0], *slot.kinds])
     spelling = rng.choice([slot.spellings[0], rng.choice(slot.spellings)])
     region = home = rng.choice(KINDS[kind].regions)
-    copies = KINDS[kind].is_encrypted and not slot.is_new and _uses_data(operation, member)
+    crosses = bool({member, f"{operation}.{member}"} & CROSSING)
     # To other services, a key of another region is a foreign key, which gates nothing.
     can_cross = {"arn", "backups", "iterator"} & set(slot.spellings) and (kind != "key" or service == "kms")
-    if can_cross and rng.random() < (0.5 if copies else 0.1):
+    if can_cross and rng.random() < (0.6 if crosses else 0.1):
         region, spelling = other(home), "arn" if "arn" in slot.spellings else spelling
     call = build(service, operation, region, member, Ref(kind, tenant, home, spelling))
     if any(isinstance(it, Ref) and it.region not in KINDS[it.kind].regions for it in symbols(call.arguments)):
         call = build(service, operation, EAST, member, Ref(kind, tenant, EAST, spelling))
-    if call.region != call.aim.region and not (copies and service in ("dynamodb", "rds")):
+    if call.region != call.aim.region and not crosses:
         call = replace(call, traits=call.traits | Trait.MISDIRECTED)
     return _with_key(rng, call) if KINDS[kind].is_encrypted and not slot.is_new else call
 
@@ -108,10 +109,11 @@ def _with_key(rng, call):
     return replace(call, arguments=call.arguments | added, traits=call.traits | Trait.USES_DATA) if added else call
 
 
-def moves_data(service, operation):
-    """Whether an operation can read or copy the data of a resource."""
-    holders = [member for member, slot in aims_of(service, operation).items() if KINDS[slot.kinds[0]].is_encrypted]
-    return any(_uses_data(operation, member) for member in holders)
+def sources(service, operation):
+    """The members whose resource's data an operation reads or copies."""
+    aims = aims_of(service, operation).items()
+    holders = [member for member, slot in aims if KINDS[slot.kinds[0]].is_encrypted and not slot.is_new]
+    return [member for member in holders if _uses_data(operation, member)]
 
 
 def _uses_data(operation, member):

@@ -103,7 +103,7 @@ _SLOTS = {
     },
     "rds": {
         "ResourceName": by("arn", *_OF_RDS.split()),
-        "ResourceIdentifier ReplicationSourceIdentifier": by("arn", "db", "cluster"),
+        "ResourceIdentifier ReplicationSourceIdentifier": by("arn", "cluster", "db"),
         "ResourceArn": by("arn", "cluster"),
         "DBInstanceIdentifier": named("db", "writer"),
         "SourceDBInstanceIdentifier DescribeEvents.SourceIdentifier": named("db"),
@@ -166,6 +166,12 @@ ONE_OF = by_word(
     }
 )
 
+# Members that take a resource of another region.
+CROSSING = words("""
+    RestoreTableFromBackup.BackupArn SourceTableArn SourceDBSnapshotIdentifier SourceDBClusterSnapshotIdentifier
+    CreateDBInstanceReadReplica.SourceDBInstanceIdentifier ReplicationSourceIdentifier SourceDBInstanceArn
+""")
+
 # Lists whose members only narrow them.
 FILTERS = words("""
     DescribeScalableTargets DescribeScalingActivities DescribeScalingPolicies DescribeScheduledActions
@@ -176,8 +182,8 @@ FILTERS = words("""
     DescribeServerlessCacheSnapshots.ServerlessCacheName
 """)
 
-# In IAM, a policy that is attached is a condition of the call, and not its resource.
-_NO_AIM = re.compile(r"(At|De)tach\w+\.PolicyArn")
+# In IAM, the resource of these calls is the entity that gets the policy, or the group that gets the user.
+_NO_AIM = re.compile(r"(At|De)tach\w+\.PolicyArn|(AddUserTo|RemoveUserFrom)Group\.UserName")
 
 # Members that look like slots, and name nothing that a Deny of this check covers.
 NO_SLOTS = words(

@@ -26,7 +26,7 @@ _UNSTEADY_OPERATIONS = words("""
 """)
 _UNSTEADY_MEMBERS = words("""
     ResponseMetadata LastAccessedDate ItemCount TableSizeBytes IndexSizeBytes RestoreWindow EarliestRestorableTime
-    LatestRestorableTime EarliestRestorableDateTime LatestRestorableDateTime
+    LatestRestorableTime EarliestRestorableDateTime LatestRestorableDateTime StateReason StateUpdatedTimestamp
 """)
 
 

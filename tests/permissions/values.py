@@ -143,6 +143,7 @@ _EXTRAS = {
         "CreateReplicationGroup": {**CACHE, "AtRestEncryptionEnabled": True, "TransitEncryptionEnabled": True},
         "CreateUser": CACHE_USER,
         "CreateUserGroup": {"Engine": "valkey"},
+        "ModifyUserGroup": {"Engine": "redis"},
         "IncreaseReplicaCount": {"NewReplicaCount": 1},
         "DecreaseReplicaCount": {"NewReplicaCount": 0},
         "DescribeCacheParameters": {"Source": "user"},

@@ -39,7 +39,7 @@ def _share(seed):
 def _routes(places):
     """The drawers of the calls that move data."""
     of_items = [("dynamodb", name) for name in [*items.ITEM_OPERATIONS, *["ExecuteStatement"] * SEARCHES]]
-    movers = [pair for pair in offered() if requests.moves_data(*pair)]
+    movers = [pair for pair in offered() if requests.sources(*pair)]
     return [*(drawer(*pair, places) for pair in of_items + movers), *nested.NESTED]
 
 

@@ -14,6 +14,8 @@ from .kinds import KINDS, refs_of
 from .site import Site
 
 BUILDERS = 4
+# A trial restore of each new backup would only take processors.
+SETTINGS = {"backup_trial_every_ms": 0}
 
 
 class World:
