@@ -81,6 +81,9 @@ def breach_of(deny, steps):
 def _has_passed(steps):
     first, call = steps[0], steps[0].call
     if first.error:
+        # Without a replication it has no resource: it acts on the copy, also while the source's region is lost.
+        if call.operation == "StopDBInstanceAutomatedBackupsReplication":
+            return False
         # With more members, the state of one of the user's own resources may be checked before the Deny.
         return bool(_ADMITTED.match(first.error)) and (call.service == "dynamodb" or len(call.arguments) == 1)
     if Trait.DEFERRED in call.traits:

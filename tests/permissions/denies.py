@@ -138,7 +138,7 @@ class ByResourcePolicy(Deny):
 
     def on_theirs(self, call, kind):
         if self.form == "key":
-            return _under_key(call, kind)
+            return Open.GRANT if call.operation == "RetireGrant" else _under_key(call, kind)
         return Expect.REFUSAL if kind.has_table_policy else _uncovered(kind)
 
 
