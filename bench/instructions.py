@@ -2,7 +2,8 @@
 
 QUORATE_BIN=target/dist/quorate PYTHONPATH=tests:bench python bench/instructions.py
 
-A gateway and three nodes run under callgrind, which counts user space only. Each case takes the same time, so that idle work cancels.
+A gateway and three nodes run under callgrind, which counts user space only.
+Each case takes the same time, so that idle work cancels.
 """
 
 import json
@@ -46,7 +47,7 @@ def start(stack: ExitStack, top: Path, api: str) -> list[int]:
         token = top / f"{name}.token"
         quorate("region", "token", "--data", top / "region", f"--{role}", name, "--out", token)
         command = [*counting, BINARY, role, "--data", top / name, "--config", config, "--join", token]
-        process = stack.enter_context(subprocess.Popen(command))
+        process = stack.enter_context(subprocess.Popen(list(map(str, command))))
         stack.callback(process.kill)
         pids.append(process.pid)
     return pids
@@ -85,13 +86,13 @@ def main() -> None:
     with ExitStack() as stack:
         top, api = Path(stack.enter_context(tempfile.TemporaryDirectory())), f"127.0.0.1:{free_port()}"
         pids = start(stack, top, api)
-        cases = {"idle": None, **clients(top, api)}
+        cases: dict[str, Any] = {"idle": None, **clients(top, api)}
         counts: dict[str, list[tuple[int, int]]] = {name: [] for name in cases}
         for _ in range(ROUNDS):
             for name, client in cases.items():
                 end = time.monotonic() + ROUND_S
                 for _ in range(REQUESTS if client else 0):
-                    cases[name].get_item(TableName="bench", Key=KEY, ConsistentRead=True)
+                    client.get_item(TableName="bench", Key=KEY, ConsistentRead=True)
                 time.sleep(max(0, end - time.monotonic()))
                 counts[name].append((count(top, pids[3:]), count(top, pids[:3])))
         medians = {name: [statistics.median(part) for part in zip(*own, strict=True)] for name, own in counts.items()}

@@ -135,9 +135,13 @@ pub(crate) struct Entity {
 pub(crate) struct Key {
     pub(crate) secret: String,
     pub(crate) is_active: bool,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) deactivations: u64,
     pub(crate) created_at: UnixMillis,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl Entity {

@@ -31,7 +31,7 @@ fn released<R: Record>(table: &str, stored: Value) -> R {
 fn alarm(state: &str) -> Alarm {
     let settings = json!({
         "ActionsEnabled": true, "AlarmActions": ["page", "arn:aws:autoscaling:::scalingPolicy:a"], "OKActions": ["calm"],
-        "InsufficientDataActions": ["ask"], "Dimensions": [{"Name": "Till", "Value": "1"}],
+        "InsufficientDataActions": ["ask"], "Dimensions": [{"Name": "Till", "Value": "1"}], "Statistic": "Sum",
     });
     let stored = json!({
         "settings": settings, "tags": {"team": "red"}, "configured_at": 1, "state": state, "reason": "why",
@@ -121,6 +121,8 @@ async fn a_change_that_two_gateways_find_is_published_once() {
         message["Trigger"]["Dimensions"],
         json!([{"name": "Till", "value": "1"}])
     );
+    assert_eq!(message["Trigger"]["Statistic"], "SUM");
+    assert_eq!(message["Trigger"]["StatisticType"], "Statistic");
 }
 
 #[tokio::test]
