@@ -1,4 +1,4 @@
-//! What all operations share: plans, client tokens and pages.
+//! One request: its plan, its client token and its page.
 
 use std::sync::Arc;
 
