@@ -140,6 +140,7 @@ impl Actions {
                 CONTENT_TYPE,
                 HeaderValue::from_static("application/x-www-form-urlencoded"),
             )]),
+            decoded: Default::default(),
         };
         let status = self
             .forwarder

@@ -95,6 +95,7 @@ impl AwsCall {
             target,
             headers,
             body: body.into(),
+            decoded: Default::default(),
         })
     }
 

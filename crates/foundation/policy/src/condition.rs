@@ -7,7 +7,7 @@ use ipnet::IpNet;
 
 use crate::context::{Facts, Key};
 use crate::document::Malformed;
-use crate::need::Unknown;
+use crate::need::{Depth, Unknown};
 use crate::pattern::{Pattern, glob, glob_arn};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,16 +64,18 @@ impl Condition {
         })
     }
 
-    pub(crate) fn reads_request(&self) -> bool {
-        use Operand::{Arn, Caseless, Text};
-        let reads = |operand: &Operand| matches!(operand, Text(it) | Caseless(it) | Arn(it) if it.reads_request());
-        self.key.is_of_request() || self.operands.iter().any(reads)
+    pub(crate) fn depth(&self) -> Depth {
+        let depths = self.operands.iter().map(|operand| match operand {
+            Operand::Text(it) | Operand::Caseless(it) | Operand::Arn(it) => it.depth(),
+            _ => Depth::Resources,
+        });
+        depths.fold(self.key.depth(), Depth::max)
     }
 
     /// Where the answer is in doubt, the condition of a Deny holds and that of an Allow does not.
     pub(crate) fn holds(&self, facts: &Facts<'_>, denies: bool) -> bool {
         if self.key.is_unknown_in(facts.need)
-            || (facts.need.unknown >= Unknown::Keys && self.reads_request())
+            || (facts.need.unknown >= Unknown::Keys && self.depth() > Depth::Resources)
         {
             return denies;
         }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::document::Malformed;
 use crate::keys::OF_SERVICES;
-use crate::need::{Need, Unknown};
+use crate::need::{Depth, Need, Unknown};
 use crate::rights::{Circumstances, Principal, Rights};
 
 /// Where the values of a key come from.
@@ -103,6 +103,19 @@ impl Key {
     /// Whether a service supplies it.
     pub(crate) fn is_of_request(&self) -> bool {
         self.source == Source::Request
+    }
+
+    pub(crate) fn depth(&self) -> Depth {
+        if !self.is_of_request() {
+            Depth::Resources
+        } else if self
+            .name
+            .eq_ignore_ascii_case(crate::keys::dynamodb::LeadingKeys.0)
+        {
+            Depth::LeadingKeys
+        } else {
+            Depth::Keys
+        }
     }
 
     pub(crate) fn is_unknown_in(&self, need: &Need) -> bool {

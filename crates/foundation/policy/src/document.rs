@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::condition::Condition;
+use crate::need::Depth;
 use crate::pattern::{Pattern, wildcards};
 use crate::strict_json;
 
@@ -46,7 +47,7 @@ pub struct Policy {
     text: String,
     pub(crate) kind: Kind,
     pub(crate) statements: Vec<Statement>,
-    reads_request: bool,
+    depth: Depth,
 }
 
 /// An element such as `Action`, or its `Not` form.
@@ -103,16 +104,18 @@ impl Policy {
             kind == Kind::Resource || !statements.is_empty(),
             "The policy has no statement.",
         )?;
-        let reads_request = statements.iter().any(|statement| {
-            let mut resources = statement.resources.iter().flat_map(|listed| &listed.items);
-            resources.any(Pattern::reads_request)
-                || statement.conditions.iter().any(Condition::reads_request)
+        let depths = statements.iter().flat_map(|statement| {
+            let resources = statement.resources.iter().flat_map(|listed| &listed.items);
+            resources
+                .map(Pattern::depth)
+                .chain(statement.conditions.iter().map(Condition::depth))
         });
+        let depth = depths.max().unwrap_or_default();
         Ok(Policy {
             text: text.to_owned(),
             kind,
             statements,
-            reads_request,
+            depth,
         })
     }
 
@@ -135,15 +138,15 @@ impl Policy {
                 text: text.to_owned(),
                 kind,
                 statements: vec![statement],
-                reads_request: false,
+                depth: Depth::Resources,
             }
         })
     }
 
-    /// Whether it uses a condition key that a service supplies.
+    /// How much of a request it reads.
     #[must_use]
-    pub fn reads_request(&self) -> bool {
-        self.reads_request
+    pub fn depth(&self) -> Depth {
+        self.depth
     }
 }
 

@@ -19,6 +19,6 @@ mod tests;
 
 pub use denial::{Denial, Layer};
 pub use document::{Kind, Malformed, Policy};
-pub use need::{Demand, Lookup, Need};
+pub use need::{Demand, Depth, Lookup, Need};
 pub use rights::{Circumstances, Named, Principal, Rights};
 pub use scope::Scope;

@@ -42,6 +42,18 @@ pub enum Lookup {
     Data,
 }
 
+/// How much of a request some policies read. A service may always supply more.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Depth {
+    /// Actions, resources, their policies, and the keys that those read.
+    #[default]
+    Resources,
+    /// Also `dynamodb:LeadingKeys`. Tenants' policies read it for every item, and often nothing else.
+    LeadingKeys,
+    /// All condition keys.
+    Keys,
+}
+
 /// An action on a resource, with the condition keys that the service knows. Regions exchange it as JSON.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]

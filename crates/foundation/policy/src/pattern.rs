@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use crate::context::{Facts, Key};
 use crate::document::Malformed;
+use crate::need::Depth;
 
 /// The wildcards are bytes that UTF-8 never has, so the value of a variable cannot become one.
 const ANY: u8 = 0xff;
@@ -73,10 +74,12 @@ impl Pattern {
         matches!(&self.0[..], [Piece::Fixed(bytes)] if bytes[..] == [ANY])
     }
 
-    pub(crate) fn reads_request(&self) -> bool {
-        self.0
-            .iter()
-            .any(|piece| matches!(piece, Piece::Variable(key, _) if key.is_of_request()))
+    pub(crate) fn depth(&self) -> Depth {
+        let depths = self.0.iter().map(|piece| match piece {
+            Piece::Variable(key, _) => key.depth(),
+            Piece::Fixed(_) => Depth::Resources,
+        });
+        depths.max().unwrap_or_default()
     }
 
     /// None if a variable has no single value. Such a pattern matches nothing.
@@ -120,7 +123,14 @@ pub(crate) fn glob(pattern: &[u8], text: &str) -> bool {
             (Some(&ANY), _) if p + 1 == pattern.len() => return true,
             (Some(&ANY), _) => (p, last_star) = (p + 1, Some((p + 1, t))),
             (Some(&ONE), _) => (p, t) = (p + 1, after_char(t)),
-            (Some(byte), _) if *byte == text.as_bytes()[t] => (p, t) = (p + 1, t + 1),
+            (Some(byte), _) if *byte == text.as_bytes()[t] => {
+                let equal = pattern[p..]
+                    .iter()
+                    .zip(&text.as_bytes()[t..])
+                    .take_while(|(own, other)| own == other)
+                    .count();
+                (p, t) = (p + equal, t + equal);
+            }
             (_, Some((after_star, from))) => {
                 (p, t) = (after_star, after_char(from));
                 if pattern[p].is_ascii() {

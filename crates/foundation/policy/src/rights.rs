@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::document::Policy;
+use crate::need::Depth;
 
 /// The holder of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,15 +63,17 @@ impl Rights {
         self.principal == Principal::Root
     }
 
-    /// Whether one of its policies uses a condition key that a service supplies.
+    /// How much of a request its policies read.
     #[must_use]
-    pub fn reads_request(&self) -> bool {
-        let mut all = self
+    pub fn depth(&self) -> Depth {
+        let all = self
             .policies
             .iter()
             .chain(&self.boundary)
             .chain(&self.session);
-        all.any(|(_, policy)| policy.reads_request())
+        all.map(|(_, policy)| policy.depth())
+            .max()
+            .unwrap_or_default()
     }
 }
 

@@ -237,3 +237,43 @@ fn a_step_has_its_service_and_its_region() {
         assert!(allows(&rights, &step) && !allows(&rights, &direct), "{key}");
     }
 }
+
+#[test]
+fn a_policy_asks_for_every_key_that_it_reads() {
+    use crate::Depth;
+    for (key, value, depth) in [
+        ("aws:username", "a", Depth::Resources),
+        (
+            "DynamoDB:leadingkeys",
+            "${aws:username}",
+            Depth::LeadingKeys,
+        ),
+        (
+            "aws:username",
+            "${dynamodb:LeadingKeys}",
+            Depth::LeadingKeys,
+        ),
+        ("dynamodb:LeadingKeys", "${aws:ResourceTag/a}", Depth::Keys),
+        ("dynamodb:FirstPartitionKeyValues", "a", Depth::Keys),
+    ] {
+        let condition = json!({ "StringEquals": { key: value } });
+        let statement =
+            json!({ "Effect": "Deny", "Action": "*", "Resource": "*", "Condition": condition });
+        let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
+        assert_eq!(
+            Policy::parse(&text, Kind::Identity).unwrap().depth(),
+            depth,
+            "{key}"
+        );
+    }
+}
+
+#[test]
+fn the_scope_in_a_stored_import_is_read() {
+    let stored = r#"{"allowed":[[{"items":[[97,255]],"is_negated":false}]],"denied":[{"items":[[97,98]],"is_negated":false}]}"#;
+    let scope: crate::Scope = serde_json::from_str(stored).unwrap();
+    assert_eq!(
+        ["aa", "ab", "b"].map(|name| scope.admits(name)),
+        [true, false, false]
+    );
+}

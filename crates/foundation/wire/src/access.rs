@@ -7,7 +7,7 @@ use http::StatusCode;
 
 use quorate_base::{Boxed, RegionName};
 pub use quorate_policy::{
-    Demand, Kind as PolicyKind, Lookup, Malformed, Need, Policy, Scope, keys,
+    Demand, Depth, Kind as PolicyKind, Lookup, Malformed, Need, Policy, Scope, keys,
 };
 
 use crate::error::{FrontDoorError, UNAVAILABLE};
@@ -61,15 +61,6 @@ impl Operation {
             shown: &[],
         }
     }
-}
-
-/// How much the front door wants to know. A service may always tell more.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Depth {
-    /// Actions, resources, their policies, and the keys that those read.
-    Resources,
-    /// Also all condition keys.
-    Keys,
 }
 
 /// The rights that a call needs, all of them; or the error that its caller gets in place of an answer.

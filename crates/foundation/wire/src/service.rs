@@ -1,7 +1,9 @@
 //! The one door between the gateway and a service.
 
+use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Mutex;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, Response};
@@ -28,6 +30,35 @@ pub struct Call {
     pub headers: HeaderMap,
     /// The whole body; its size is bounded by the gateway.
     pub body: Bytes,
+    /// The body as [`Service::needs`] has parsed it.
+    pub decoded: Decoded,
+}
+
+/// Saves a handler from parsing a request again. A clone is empty, since it may get another body.
+#[derive(Debug, Default)]
+pub struct Decoded(Mutex<Option<Box<dyn Any + Send>>>);
+
+impl Decoded {
+    /// Keeps a request for its handler.
+    pub fn put(&self, request: Box<dyn Any + Send>) {
+        *self.0.lock().expect("no holder panics") = Some(request);
+    }
+
+    /// The request, if one of this type was kept.
+    pub fn take<T: Any>(&self) -> Option<Box<T>> {
+        self.0
+            .lock()
+            .expect("no holder panics")
+            .take()?
+            .downcast()
+            .ok()
+    }
+}
+
+impl Clone for Decoded {
+    fn clone(&self) -> Decoded {
+        Decoded::default()
+    }
 }
 
 /// The side that answers a call, where Quorate has a part of a service and another endpoint has the rest.

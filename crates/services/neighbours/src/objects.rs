@@ -105,3 +105,81 @@ impl Neighbour {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_archive::ArchiveConfig;
+    use quorate_base::RegionName;
+    use quorate_control::{Link, Txn};
+    use quorate_region::transport::RpcServer;
+    use quorate_region::{CertificateAuthority, Identity, NodeInfo, PeerRole, RegionMap};
+
+    use super::*;
+
+    /// Serves the router as a node of us-east-1, and links `from` to it.
+    async fn link(from: &RegionName, router: Router) -> Neighbour {
+        let region: RegionName = "us-east-1".parse().unwrap();
+        let id = region.zone('a').node(1);
+        let address = std::net::TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap();
+        let ca = CertificateAuthority::create(&region).unwrap();
+        let map = RegionMap {
+            region,
+            nodes: vec![NodeInfo {
+                id: id.clone(),
+                address,
+                voter: true,
+            }],
+        };
+        let node = Identity::for_node(&ca, &map, &id).unwrap();
+        tokio::spawn(RpcServer::bind(address, &node).await.unwrap().serve(router));
+        let token = Identity::issue(&ca, &map, PeerRole::Neighbour(from.clone()), 1)
+            .unwrap()
+            .token();
+        let link = Link {
+            token: Some(token.0),
+            is_cut: false,
+            delay_ms: 0,
+        };
+        let catalog = Catalog::in_memory();
+        catalog
+            .commit(Txn::new().put(map.region.as_str(), &link))
+            .await
+            .unwrap();
+        Neighbour::new(&Links::new(catalog.view().clone()), &map.region)
+    }
+
+    #[tokio::test]
+    async fn a_link_serves_only_shared_objects() {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = Archive::open(&ArchiveConfig::Folder(folder.path().into())).unwrap();
+        let [shared, other]: [ObjectName; 2] =
+            ["rds/a/1", "rds/b/1"].map(|name| name.parse().unwrap());
+        for name in [&shared, &other] {
+            archive.store_bytes(name, Bytes::from("rows")).await.unwrap();
+        }
+        let catalog = Catalog::in_memory();
+        let mut router = Router::default();
+        offer_objects(
+            &Links::new(catalog.view().clone()),
+            &mut router,
+            Some(archive),
+            catalog.clone(),
+        );
+        let west = "us-west-2".parse().unwrap();
+        let east = link(&west, router).await;
+
+        Shares::of(&catalog, &west)
+            .open_folder("rds/a".into())
+            .await
+            .unwrap();
+        assert_eq!(east.part(&shared, 0).await.unwrap().1, "rows");
+        let refusal = east.part(&other, 0).await.unwrap_err().to_string();
+        assert!(
+            refusal.contains("is not being copied to us-west-2"),
+            "{refusal}"
+        );
+    }
+}

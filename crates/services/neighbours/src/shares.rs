@@ -119,6 +119,13 @@ impl<'a> Shares<'a> {
 mod tests {
     use super::*;
 
+    #[test]
+    fn format_1_is_read() {
+        let stored = r#"{"region":"us-west-2","folders":["rds/a"],"used_at":7}"#;
+        let share: Share = serde_json::from_str(stored).unwrap();
+        assert_eq!(serde_json::to_string(&share).unwrap(), stored);
+    }
+
     #[tokio::test]
     async fn a_region_reads_only_the_folders_that_it_was_given_while_it_uses_them() {
         let catalog = Catalog::in_memory();

@@ -144,6 +144,7 @@ impl ApiRequest<'_> {
             target: self.target.to_owned(),
             headers: self.parts.headers.clone(),
             body,
+            decoded: Default::default(),
         }
     }
 

@@ -133,6 +133,7 @@ impl Client<'_> {
             target: String::from("/"),
             headers,
             body: body.into(),
+            decoded: Default::default(),
         };
         let answer = service
             .expect("a gateway has the APIs that its services call")

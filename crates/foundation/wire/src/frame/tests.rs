@@ -65,6 +65,7 @@ fn ask(operation: &str, members: &Value) -> Value {
             .into_iter()
             .collect(),
         body: members.to_string().into(),
+        decoded: Default::default(),
     });
     let Poll::Ready(response) = answering
         .as_mut()

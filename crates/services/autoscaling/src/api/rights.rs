@@ -126,6 +126,7 @@ mod tests {
             target: "/".into(),
             headers: Default::default(),
             body: Default::default(),
+            decoded: Default::default(),
         };
         #[rustfmt::skip]
         let cases = [

@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use quorate_base::{AccountId, Arn};
 use quorate_control::{Catalog, CatalogError, Contested, Stored};
 use quorate_wire::access::Scope;
+use quorate_wire::service::Call;
 
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
@@ -17,8 +18,8 @@ pub(crate) struct Context<'a> {
     pub(crate) account: &'a AccountId,
     /// The operation's name, as in `PutItem`.
     pub(crate) operation: &'a str,
-    /// The host and port that the caller called.
-    pub(crate) host: &'a str,
+    /// Its headers and its key.
+    pub(crate) call: &'a Call,
     /// The objects that the caller may import; none if it may import all.
     pub(crate) scope: Option<&'a Scope>,
     /// The first table whose items it is about, for metrics.
@@ -28,6 +29,15 @@ pub(crate) struct Context<'a> {
 impl Context<'_> {
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.region.catalog
+    }
+
+    /// The host and port that the caller called.
+    pub(crate) fn host(&self) -> &str {
+        self.call
+            .headers
+            .get(http::header::HOST)
+            .and_then(|host| host.to_str().ok())
+            .unwrap_or("localhost")
     }
 
     /// The ARN of a table.

@@ -28,6 +28,8 @@ use crate::model::TableNumber;
 /// What the names of the operations of DynamoDB Streams begin with.
 const STREAMS: &str = "DynamoDBStreams_20120810.";
 
+static TARGET: http::HeaderName = http::HeaderName::from_static("x-amz-target");
+
 /// DynamoDB, in all regions that this gateway serves.
 pub struct DynamoDbService {
     regions: BTreeMap<RegionName, DynamoDbRegion>,
@@ -67,13 +69,13 @@ impl DynamoDbService {
                 served.join(", ")
             ))
         })?;
-        let header = |name: &str| call.headers.get(name).and_then(|v| v.to_str().ok());
+
         let operation = operation(call).ok_or_else(ApiError::unknown_operation)?;
         Ok(Context {
             region,
             account: &call.account,
             operation,
-            host: header("host").unwrap_or("localhost"),
+            call,
             first_table,
             scope: None,
         })
@@ -119,7 +121,7 @@ impl DynamoDbService {
         let body = unpack(&call.headers, &call.body)?;
         if call
             .headers
-            .get("x-amz-target")
+            .get(&TARGET)
             .is_some_and(|target| target.as_bytes().starts_with(STREAMS.as_bytes()))
         {
             return Box::pin(streams::dispatch(&context, &body)).await;
@@ -138,7 +140,7 @@ impl DynamoDbService {
 
 /// The operation's name.
 fn operation(call: &Call) -> Option<&str> {
-    let target = call.headers.get("x-amz-target")?.to_str().ok()?;
+    let target = str::from_utf8(call.headers.get(&TARGET)?.as_bytes()).ok()?;
     target
         .strip_prefix("DynamoDB_20120810.")
         .or_else(|| target.strip_prefix(STREAMS))
@@ -204,7 +206,7 @@ impl Service for DynamoDbService {
     }
 
     fn recognises(&self, headers: &HeaderMap) -> bool {
-        let target = headers.get("x-amz-target");
+        let target = headers.get(&TARGET);
         target.is_some_and(|target| target.as_bytes().starts_with(b"DynamoDB"))
     }
 

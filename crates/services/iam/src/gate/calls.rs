@@ -14,7 +14,7 @@ use quorate_base::{Boxed, RegionName, UnixMillis};
 use quorate_cloudtrail::{Class, Event, Trail};
 use quorate_control::Catalog;
 use quorate_policy::{Circumstances, Need, Rights};
-use quorate_wire::access::{Depth, Effect, Operation};
+use quorate_wire::access::{Effect, Operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::protocol::Protocol;
 use quorate_wire::service::{Call, Service};
@@ -65,7 +65,7 @@ impl Caller {
             is_secure: self.is_secure,
             user_agent: headers
                 .get(USER_AGENT)
-                .and_then(|agent| agent.to_str().ok()),
+                .and_then(|agent| str::from_utf8(agent.as_bytes()).ok()),
         }
     }
 }
@@ -152,12 +152,7 @@ impl Gate {
             return service.call(call);
         }
         Box::pin(async move {
-            let depth = if rights.reads_request() {
-                Depth::Keys
-            } else {
-                Depth::Resources
-            };
-            let needs = match service.needs(&call, depth).await {
+            let needs = match service.needs(&call, rights.depth()).await {
                 Ok(needs)
                     if self.judges(rights)
                         && needs

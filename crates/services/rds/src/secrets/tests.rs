@@ -34,6 +34,7 @@ async fn call(world: &World, operation: &str, body: Value) -> (u16, Value) {
         target: "/".into(),
         headers: HeaderMap::from_iter([("x-amz-target".parse().unwrap(), target)]),
         body: Bytes::from(body.to_string()),
+        decoded: Default::default(),
     };
     let response = service.call(call).await;
     let answer = serde_json::from_slice(response.body()).unwrap();

@@ -29,7 +29,10 @@ struct Output {
 }
 
 pub(crate) async fn get_item(context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
-    let input: GetInput = read(bytes)?;
+    let input: GetInput = match context.call.decoded.take() {
+        Some(input) => *input,
+        None => read(bytes)?,
+    };
     checks::get(&input)?;
     let name = checks::table_name(context, input.table_name.as_deref())?;
     let projection = projection(

@@ -40,6 +40,12 @@ pub(crate) fn needs(
     let Some(operation) = Op::parse(context.operation) else {
         return Ok(Vec::new());
     };
+    if operation == Op::GetItem
+        && depth < Depth::Keys
+        && let Some(need) = get_item(context, body, depth)?
+    {
+        return Ok(vec![need]);
+    }
     let (action, head) = (context.operation, read::<Head>(body)?);
     let table = Subject {
         action,
@@ -82,6 +88,18 @@ pub(crate) fn needs(
         );
     }
     super::kms::with_item_needs(context, needs)
+}
+
+/// The cheapest operation feels a policy most, so it is parsed only once.
+fn get_item(context: &Context<'_>, body: &[u8], depth: Depth) -> Result<Option<Need>, ApiError> {
+    let input: Box<GetInput> = Box::new(read(body)?);
+    let Some(key) = &input.key else {
+        return Ok(None);
+    };
+    let need =
+        on(context.operation, input.table_name.as_deref()).need_of_item(context, depth, &key.0)?;
+    context.call.decoded.put(input);
+    Ok(need)
 }
 
 fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {

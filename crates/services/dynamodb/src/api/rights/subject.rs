@@ -1,6 +1,7 @@
 //! The table or index that a request reads or writes, and the condition keys of that access.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,6 +15,8 @@ use crate::api::constraints::table_of;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::items::source::Source;
+use crate::model::KeyRole;
+use crate::routing::TableRoute;
 
 const KEY_PARTS: [ConditionKey; 4] = [
     keys::dynamodb::FirstPartitionKeyValues,
@@ -77,13 +80,8 @@ impl Touched {
 }
 
 impl Subject<'_> {
-    /// `describe` runs only if some policy reads condition keys.
-    pub(crate) fn need(
-        &self,
-        context: &Context<'_>,
-        depth: Depth,
-        describe: impl FnOnce(&Source<'_>, &mut Touched) -> Result<(), ApiError>,
-    ) -> Result<Need, ApiError> {
+    /// The need without condition keys, and the table if it exists.
+    fn resolve(&self, context: &Context<'_>) -> Result<(Need, Option<Arc<TableRoute>>), ApiError> {
         let name = table_of(context, self.table.unwrap_or("*"))?;
         let (region, account) = (context.region.name.as_str(), context.account.as_str());
         let (slash, index) = self.index.map_or(("", ""), |index| ("/index/", index));
@@ -98,17 +96,53 @@ impl Subject<'_> {
             index,
         ]
         .concat();
-        let need = Need::new(["dynamodb:", self.action].concat(), arn);
-        let Some(route) = context.region.calls.table(name)? else {
+        let mut need = Need::new(["dynamodb:", self.action].concat(), arn);
+        let route = context.region.calls.table(name)?;
+        need.policy = route.as_ref().and_then(|route| route.policy());
+        Ok((need, route))
+    }
+
+    /// The fast path for one item. None if the table is missing or has a KMS key, or if policies read more than the leading key.
+    pub(super) fn need_of_item(
+        &self,
+        context: &Context<'_>,
+        depth: Depth,
+        key: &Item,
+    ) -> Result<Option<Need>, ApiError> {
+        let (need, route) = self.resolve(context)?;
+        let Some(route) = route.filter(|route| route.table.record.sse_key_arn.is_none()) else {
+            return Ok(None);
+        };
+        Ok(match depth.max(policy_depth(&need)) {
+            Depth::Resources => Some(need),
+            Depth::LeadingKeys => {
+                let leading = route
+                    .table
+                    .record
+                    .keys
+                    .iter()
+                    .find(|element| element.role == KeyRole::Hash);
+                Some(need.key(
+                    keys::dynamodb::LeadingKeys,
+                    leading.and_then(|element| key_text(key.get(&element.name)?)),
+                ))
+            }
+            Depth::Keys => None,
+        })
+    }
+
+    /// `describe` runs only if some policy reads condition keys.
+    pub(crate) fn need(
+        &self,
+        context: &Context<'_>,
+        depth: Depth,
+        describe: impl FnOnce(&Source<'_>, &mut Touched) -> Result<(), ApiError>,
+    ) -> Result<Need, ApiError> {
+        let (mut need, route) = self.resolve(context)?;
+        let Some(route) = route else {
             return Ok(need.with_unknown_keys());
         };
-        let mut need = need.under(route.policy());
-        if depth == Depth::Resources
-            && !need
-                .policy
-                .as_ref()
-                .is_some_and(|policy| policy.reads_request())
-        {
+        if depth.max(policy_depth(&need)) == Depth::Resources {
             return Ok(need);
         }
         need = need.resource_tags(&route.table.record.tags);
@@ -143,6 +177,12 @@ impl Subject<'_> {
         }
         Ok(need.key(keys::dynamodb::Attributes, touched.attributes))
     }
+}
+
+fn policy_depth(need: &Need) -> Depth {
+    need.policy
+        .as_ref()
+        .map_or(Depth::Resources, |policy| policy.depth())
 }
 
 /// Numbers are in their one normal form, so `1.0` does not get past a Deny of `1`.

@@ -20,5 +20,5 @@ pub(super) fn limits() -> Value {
 
 /// `DescribeEndpoints`: the endpoint that was called, so that nobody is sent to AWS.
 pub(super) fn endpoints(context: &Context<'_>) -> Value {
-    json!({ "Endpoints": [{ "Address": context.host, "CachePeriodInMinutes": ENDPOINT_MINUTES }] })
+    json!({ "Endpoints": [{ "Address": context.host(), "CachePeriodInMinutes": ENDPOINT_MINUTES }] })
 }

@@ -148,6 +148,7 @@ impl World {
             target: "/".into(),
             headers: HeaderMap::new(),
             body: Bytes::from(body.to_owned()),
+            decoded: Default::default(),
         };
         let response = self.service.call(call).await;
         (response.status().as_u16(), Reply::parse(response.body()))

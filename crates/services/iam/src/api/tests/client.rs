@@ -93,6 +93,7 @@ impl Client {
             target: "/".into(),
             headers,
             body: body.into(),
+            decoded: Default::default(),
         }
     }
 

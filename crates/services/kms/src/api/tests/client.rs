@@ -42,6 +42,7 @@ fn call(operation: &str, body: &impl ToString) -> Call {
         target: "/".into(),
         headers,
         body: body.to_string().into(),
+        decoded: Default::default(),
     }
 }
 

@@ -220,6 +220,7 @@ impl World {
             target: "/".into(),
             headers: HeaderMap::new(),
             body: Bytes::from(body.to_owned()),
+            decoded: Default::default(),
         };
         let response = self.service.call(call).await;
         let status = response.status().as_u16();

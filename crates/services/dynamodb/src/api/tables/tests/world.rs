@@ -59,6 +59,7 @@ impl World {
             target: "/".into(),
             headers,
             body: body.into(),
+            decoded: Default::default(),
         };
         let response = self.service.call(call).await;
         let body = serde_json::from_slice(response.body()).unwrap();
