@@ -34,6 +34,11 @@ KNOWN_FAULTS = {
         _MARIADB,
         ("add_sequence_column",),
     ),
+    "spatial index without a key": KnownFault(
+        "The stock MariaDB 10.11.19 finds no row through such an index, so followers stop with error 1032.",
+        _MARIADB,
+        ("spatial_index_without_key",),
+    ),
     "column from session settings": KnownFault(
         "The log lacks div_precision_increment and default_week_format, so a column that depends on them differs.",
         _MARIADB + _MYSQL,

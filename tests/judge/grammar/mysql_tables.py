@@ -326,11 +326,19 @@ def special_indexes(draft):
     draft.postponed.append(("special_indexes", [f"update {name} set body = uuid() where id = 1"]))
 
 
+@rule(0.4, "mariadb")
+def spatial_index_without_key(draft):
+    name = draft.name("t")
+    yield f"create table {name} (at geometry not null, spatial index (at))"
+    yield f"insert into {name} values (st_geomfromtext('polygon((0 0, 0 4, 4 4, 0 0))'))"
+    yield f"delete from {name} limit 1"
+
+
 @rule(2)
 def odd_index_without_key(draft):
     """An applier looks for the rows of such a table through whichever index it has."""
     name = draft.name("t")
-    indexes = ["spatial index (at)", "index (body(3))", "fulltext (body)"]
+    indexes = ["spatial index (at)" if draft.dialect == "mysql" else "index (id)", "index (body(3))", "fulltext (body)"]
     if draft.dialect == "mysql":
         indexes += ["index (id) invisible", "index ((id + 1))", "index ((cast(tags as unsigned array)))"]
     else:
