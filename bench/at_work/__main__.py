@@ -24,7 +24,7 @@ CLUSTERS = {"postgres": aurora.Clusters, "mariadb": mysql.MysqlClusters, "mysql"
 
 
 def load_of(args: argparse.Namespace, target: Any) -> Pgbench | Sysbench:
-    return Pgbench(target, args.mb) if args.engine == "postgres" else Sysbench(target, args.mb)
+    return Pgbench(target, args.mb, args.sparse) if args.engine == "postgres" else Sysbench(target, args.mb)
 
 
 def measure_pair(args: argparse.Namespace, region: Any) -> None:
@@ -97,6 +97,7 @@ def main() -> None:
     parser.add_argument(
         "--seconds", type=int, default=280, help="of a steady load: with its checkpoint, a cycle of 5 minutes"
     )
+    parser.add_argument("--sparse", action="store_true", help="fill pgbench's pages to a tenth, which loads sooner")
     parser.add_argument("--sync-us", type=int, default=0, help="the least that a durable write takes; as root")
     parser.add_argument(
         "--round-trip-us", type=int, default=0, help="between zones, over TLS; PostgreSQL only; as root"

@@ -14,13 +14,16 @@ CLIENTS = 8
 
 
 class Pgbench:
-    def __init__(self, database: Any, megabytes: int) -> None:
+    def __init__(self, database: Any, megabytes: int, is_sparse: bool) -> None:
         self.database = database
-        self.scale = max(1, megabytes // 15)
+        self.scale = max(1, megabytes // (136 if is_sparse else 15))
+        self.options = ["--fillfactor=10"] if is_sparse else []
         self.environment = os.environ | schema.client_environment(database)
 
     def fill(self) -> None:
-        subprocess.run(["pgbench", "-iqs", str(self.scale)], env=self.environment, capture_output=True, check=True)
+        subprocess.run(
+            ["pgbench", *self.options, "-iqs", str(self.scale)], env=self.environment, capture_output=True, check=True
+        )
 
     def drop(self) -> None:
         subprocess.run(["pgbench", "-iId"], env=self.environment, capture_output=True, check=True)

@@ -7,7 +7,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
-QUIET_WITHIN_S, QUIET_FOR_S, QUIET_MB = 240, 4, 8
+QUIET_WITHIN_S, QUIET_FOR_S, QUIET_MB = 720, 4, 8
 PARTS = ("volume-mount", "node", "postgres", "walsender", "mariadbd", "mysqld")
 
 
