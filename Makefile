@@ -179,7 +179,7 @@ tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing bench/backups bench/disasters.py bench/testing.py
-	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks scripts/template_facts.py crates/services/cloudformation/src/sam.py
 	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/serverless.py bench/security.py bench/instructions.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check

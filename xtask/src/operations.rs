@@ -22,6 +22,10 @@ const SERVICES: &[(&str, &[&str])] = &[
         "Application Auto Scaling",
         &["crates/services/autoscaling/src/api/model.rs"],
     ),
+    (
+        "CloudFormation",
+        &["crates/services/cloudformation/src/api/model.rs"],
+    ),
     ("CloudTrail", &["crates/services/cloudtrail/src/model.rs"]),
     (
         "CloudWatch",
@@ -47,8 +51,13 @@ const SERVICES: &[(&str, &[&str])] = &[
     ("FIS", &["crates/services/fis/src/api/model.rs"]),
     ("IAM", &["crates/services/iam/src/api/model.rs"]),
     ("KMS", &["crates/services/kms/src/api/model.rs"]),
+    ("Lambda", &["crates/services/delivery/src/api/model.rs"]),
     ("RDS", &["crates/services/rds/src/api/dispatch.rs"]),
     ("RDS Data API", &["crates/services/data-api/src/service.rs"]),
+    (
+        "Resource Groups Tagging API",
+        &["crates/services/tagging/src/model.rs"],
+    ),
     (
         "Secrets Manager",
         &["crates/services/secrets/src/api/model.rs"],

@@ -16,9 +16,7 @@ use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::throttle::Limits;
 use quorate_elasticache::api::{ElastiCacheRegion, ElastiCacheService};
 use quorate_gateway::forward::Forwarder;
-use quorate_gateway::front_door::{
-    Backends, DoorTls, FrontDoor, FrontDoorConfig, Switch, TestMode,
-};
+use quorate_gateway::front_door::{Backends, DoorTls, FrontDoor, FrontDoorConfig, Switch};
 use quorate_gateway::names::{self, NamesConfig};
 use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_installation::config::Config;
@@ -81,6 +79,10 @@ impl Services {
         self.dynamodb.push(DynamoDbRegion {
             usage,
             scales_writes: quorate_autoscaling::scales_writes,
+            kinesis_failure: forwarder
+                .serves("kinesis")
+                .then_some(quorate_delivery::last_failure),
+            tables_per_key: config.tables_per_key,
             numbering: Default::default(),
             name: name.clone(),
             catalog: catalog.clone(),
@@ -328,6 +330,8 @@ impl Gateway {
         services.push(crate::fis::fis_service(regions, &services));
         monitoring::add_services(&mut services, &histories, config, &forwarder)?;
         let gate = crate::access::add_services(&mut services, regions, config);
+        let clients =
+            crate::outbound::add_services(&mut services, regions, config, &gate, &forwarder);
         let console = ConsoleConfig {
             site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
             services: services.clone(),
@@ -339,11 +343,7 @@ impl Gateway {
         let mut backends = Backends::new(services, gate, forwarder);
         backends.metrics = Some(metrics);
         backends.browser = Some(console);
-        backends.test_mode = config.is_for_tests.then(|| TestMode {
-            account: config.account_id.clone(),
-            regions: running.regions.clone(),
-            runtime: tokio::runtime::Handle::current(),
-        });
+        backends.test_mode = crate::test_mode::test_mode(config, clients);
         Ok(Gateway {
             backends,
             running,

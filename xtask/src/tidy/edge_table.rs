@@ -208,6 +208,31 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
             "quorate-cache-front",
         ],
     ),
+    ("quorate-templates", &[]),
+    (
+        "quorate-sdk",
+        &["quorate-base", "quorate-wire", "quorate-control"],
+    ),
+    (
+        "quorate-cloudformation",
+        &[
+            "quorate-base",
+            "quorate-wire",
+            "quorate-control",
+            "quorate-templates",
+            "quorate-sdk",
+        ],
+    ),
+    (
+        "quorate-delivery",
+        &[
+            "quorate-base",
+            "quorate-wire",
+            "quorate-control",
+            "quorate-sdk",
+        ],
+    ),
+    ("quorate-tagging", &["quorate-wire", "quorate-sdk"]),
     ("quorate-steering", &[]),
     (
         "quorate-gateway",
@@ -341,6 +366,10 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate",
         &[
+            "quorate-cloudformation",
+            "quorate-delivery",
+            "quorate-sdk",
+            "quorate-tagging",
             "quorate-secrets",
             "quorate-seal",
             "quorate-cloudtrail",

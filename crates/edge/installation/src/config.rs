@@ -71,6 +71,15 @@ pub struct Config {
     /// Whether Quorate answers IAM's calls also where `forward` has an endpoint for them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub own_iam: bool,
+    /// Whether stacks skip the resources of other services that cannot be created.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skip_other_types: bool,
+    /// A Python that has AWS's `aws-sam-translator`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sam_python: Option<PathBuf>,
+    /// Whether each access key has tables of its own. Only test mode's command line can ask for that.
+    #[serde(skip)]
+    pub tables_per_key: bool,
     /// Whether changes of items and the Data API's calls leave audit records.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub audit_data_events: bool,
@@ -257,6 +266,9 @@ impl Default for Config {
             nearest_versions: false,
             policies: None,
             own_iam: false,
+            skip_other_types: false,
+            sam_python: None,
+            tables_per_key: false,
             audit_data_events: false,
             forward: BTreeMap::new(),
             is_for_tests: false,

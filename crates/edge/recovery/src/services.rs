@@ -19,13 +19,15 @@ pub(crate) const SERVICES: [Service; 4] = [
 ];
 
 /// Local tables that no hook names. A restored region must not go on with a fault, nor speak to its original's neighbours.
-const LOCAL_TABLES: [&str; 10] = [
+const LOCAL_TABLES: [&str; 12] = [
     DiskStamp::TABLE,
     AwaitedNodes::TABLE,
     Leaving::TABLE,
     Link::TABLE,
     "region/gateway",
     "cloudtrail/event",
+    "delivery/checkpoint",
+    "region/job-lease",
     "fis/experiment",
     "fis/pulse",
     "fis/outage",

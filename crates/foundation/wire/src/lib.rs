@@ -20,4 +20,5 @@ pub mod service;
 pub mod sigv4;
 pub mod subnets;
 pub mod tags;
+pub mod unsupported;
 pub mod xml;

@@ -114,6 +114,12 @@ pub(crate) struct UpArgs {
     /// Start this program beside the region, and forward all other services to it
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) with: Option<Companion>,
+    /// Have stacks skip the resources of other services that cannot be created
+    #[arg(long)]
+    pub(crate) skip_other_types: bool,
+    /// Give each access key tables of its own, as DynamoDB Local does
+    #[arg(long, requires = "test")]
+    pub(crate) tables_per_key: bool,
     /// Run the scripts of this folder when the region is ready, and after each reset
     #[arg(long, env = "QUORATE_INIT", value_name = "DIR")]
     pub(crate) init: Option<PathBuf>,

@@ -13,3 +13,4 @@ mod scripts;
 pub(crate) use children::Children;
 pub(crate) use life::{give_key, store_key};
 pub(crate) use run::run_up;
+pub(crate) use scripts::on_path;

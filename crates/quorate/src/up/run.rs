@@ -68,6 +68,8 @@ fn check_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
 fn configure(args: &UpArgs) -> anyhow::Result<Config> {
     let mut config = Config::load(args.gateway.config.as_deref())?;
     config.is_for_tests = args.data.test;
+    config.tables_per_key = args.tables_per_key;
+    config.skip_other_types |= args.skip_other_types;
     config.policies = config
         .policies
         .or(args.data.test.then_some(quorate_iam::Enforcement::Off));

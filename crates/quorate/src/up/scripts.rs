@@ -119,7 +119,7 @@ fn write_aws_wrappers(layout: &Layout) -> std::io::Result<PathBuf> {
     Ok(folder)
 }
 
-pub(super) fn on_path(program: &str) -> Option<PathBuf> {
+pub(crate) fn on_path(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     let found = std::env::split_paths(&path)
         .map(|folder| folder.join(program))

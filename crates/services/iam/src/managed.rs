@@ -16,6 +16,7 @@ const METRIC_READS: &str = "cloudwatch:Describe* cloudwatch:Get* cloudwatch:List
 const IAM_READS: &str = "iam:Get* iam:List* iam:Simulate*";
 const OTHER_READS: &str = "application-autoscaling:Describe* application-autoscaling:List* cloudtrail:LookupEvents fis:Get* fis:List* \
     kms:Describe* kms:Get* kms:List* quorate:ViewConsole secretsmanager:Describe* secretsmanager:GetResourcePolicy secretsmanager:List*";
+const STACK_READS: &str = "cloudformation:Describe* cloudformation:Get* cloudformation:List* cloudformation:ValidateTemplate";
 const KEY_NAMES: &str = "kms:DescribeKey kms:ListAliases";
 const KEY_READS: &str = "kms:Describe* kms:Get* kms:List*";
 const STREAM_READS: &str =
@@ -31,6 +32,8 @@ pub(crate) const READS: &[&str] = &[
     METRIC_READS,
     IAM_READS,
     OTHER_READS,
+    STACK_READS,
+    "lambda:GetEventSourceMapping lambda:ListEventSourceMappings tag:Get*",
 ];
 
 /// Path with name, and the actions that are allowed on all resources.
@@ -47,6 +50,10 @@ const POLICIES: &[(&str, &[&str])] = &[
     ("/AmazonElastiCacheReadOnlyAccess", &["elasticache:Describe*"]),
     ("/AmazonRDSFullAccess", &["rds:*", METRIC_READS, SCALING]),
     ("/AmazonRDSReadOnlyAccess", &[RDS_READS, "cloudwatch:GetMetric* cloudwatch:ListMetrics"]),
+    ("/AWSCloudFormationFullAccess", &["cloudformation:*"]),
+    ("/AWSCloudFormationReadOnlyAccess", &[STACK_READS]),
+    ("/ResourceGroupsandTagEditorFullAccess", &["tag:*"]),
+    ("/ResourceGroupsandTagEditorReadOnlyAccess", &["tag:Get*"]),
     ("/AmazonS3FullAccess", &["s3:*"]),
     ("/AWSCloudTrail_ReadOnlyAccess", &["cloudtrail:LookupEvents"]),
     ("/CloudWatchFullAccess", &["cloudwatch:*", "iam:GetPolicy iam:GetPolicyVersion iam:GetRole"]),

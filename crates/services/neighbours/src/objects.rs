@@ -158,7 +158,10 @@ mod tests {
         let [shared, other]: [ObjectName; 2] =
             ["rds/a/1", "rds/b/1"].map(|name| name.parse().unwrap());
         for name in [&shared, &other] {
-            archive.store_bytes(name, Bytes::from("rows")).await.unwrap();
+            archive
+                .store_bytes(name, Bytes::from("rows"))
+                .await
+                .unwrap();
         }
         let catalog = Catalog::in_memory();
         let mut router = Router::default();

@@ -55,6 +55,23 @@ pub(super) fn tokens(statement: &str) -> Option<Vec<Placed>> {
     Some(found)
 }
 
+/// The statement with a prefix before its table's name. None if it names no table.
+#[must_use]
+pub fn with_table_prefix(statement: &str, prefix: &str) -> Option<String> {
+    let is_keyword = |word: &str| {
+        ["FROM", "INTO", "UPDATE"]
+            .iter()
+            .any(|keyword| word.eq_ignore_ascii_case(keyword))
+    };
+    let name = tokens(statement)?
+        .into_iter()
+        .skip_while(|placed| !matches!(&placed.token, Token::Word(word) if is_keyword(word)))
+        .nth(1)?;
+    let quotes = usize::from(!matches!(name.token, Token::Word(_)));
+    let (at, _) = statement.char_indices().nth(name.start + quotes)?;
+    Some([&statement[..at], prefix, &statement[at..]].concat())
+}
+
 /// The first letter from `at` on that is neither blank nor in a comment; `None` in a comment that does not end.
 fn skip_blanks(letters: &[char], mut at: usize) -> Option<usize> {
     loop {

@@ -16,5 +16,6 @@ mod where_clause;
 mod tests;
 
 pub use key_plan::{KeyPlan, NamedItem, Naming, named_item, plan_keys};
+pub use lexer::with_table_prefix;
 pub use select::{Column, Select};
 pub use statement::{Delete, Insert, Returning, STATEMENT_CHARS_MAX, Statement, UpdateStatement};

@@ -142,8 +142,18 @@ impl Forwarder {
     pub(crate) async fn ask(
         &self,
         scope: &Scope,
+        parts: Parts,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, FrontDoorError> {
+        self.ask_within(scope, parts, body, READ_TIMEOUT).await
+    }
+
+    async fn ask_within(
+        &self,
+        scope: &Scope,
         mut parts: Parts,
         body: Bytes,
+        within: Duration,
     ) -> Result<Response<Bytes>, FrontDoorError> {
         parts.headers.remove(http::header::ACCEPT_ENCODING);
         let asked = async {
@@ -159,25 +169,31 @@ impl Forwarder {
                     .to_bytes(),
             ))
         };
-        tokio::time::timeout(READ_TIMEOUT, asked)
+        tokio::time::timeout(within, asked)
             .await
             .map_err(|e| self.failed(&scope.service, &e))?
     }
 
-    /// Makes a `POST` to `/` for one of the gateway's own services.
+    /// Makes a call for one of the gateway's own services.
     ///
     /// # Errors
     /// When the endpoint does not answer.
     pub async fn call(&self, service: &str, call: Call) -> Result<Response<Bytes>, FrontDoorError> {
         let (mut parts, ()) = Request::new(()).into_parts();
-        (parts.method, parts.headers) = (http::Method::POST, call.headers);
+        (parts.method, parts.headers) = (call.method, call.headers);
+        parts.uri = call.target.parse().map_err(|_| malformed())?;
         let scope = Scope {
             access_key: String::new(),
             day: String::new(),
             region: call.region.to_string(),
             service: service.to_owned(),
         };
-        self.ask(&scope, parts, call.body).await
+        let within = if call.target.contains("/invocations") {
+            ANSWER_TIMEOUT
+        } else {
+            READ_TIMEOUT
+        };
+        self.ask_within(&scope, parts, call.body, within).await
     }
 
     fn failed(&self, service: &str, error: &(dyn Error + 'static)) -> FrontDoorError {

@@ -2,12 +2,12 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION, ORIGIN};
 use http::request::Parts;
-use http::{HeaderValue, Method, Request, Response};
+use http::{HeaderValue, Request, Response};
 use http_body_util::Either;
 use hyper::body::Incoming;
 use quorate_wire::error::FrontDoorError;
@@ -19,13 +19,11 @@ use crate::front_door::backends::{Backends, Switch};
 use crate::front_door::browser::PageBody;
 use crate::front_door::config::FrontDoorConfig;
 use crate::front_door::places::Seat;
+use crate::front_door::reset::{is_reset, reset};
 use crate::front_door::route::ApiRequest;
-use crate::front_door::test_mode::{RESET_PATH, refuse_foreign_pages};
 use crate::front_door::{answer, body, pages};
 
 const REQUEST_ID: &str = "x-amzn-requestid";
-/// A reset waits for the user's scripts.
-const RESET_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// An answer of our own, or one that streams from another endpoint.
 pub(crate) type Reply = Response<Either<PageBody, Incoming>>;
@@ -51,13 +49,10 @@ impl Hall {
         request: Request<Incoming>,
     ) -> Reply {
         let (parts, body) = request.into_parts();
-        if target_of(&parts) == "/health" && pages::is_unsigned_read(&parts.method, &parts.headers)
+        if pages::is_unsigned_read(&parts.method, &parts.headers)
+            && let Some(page) = pages::health_at(parts.uri.path(), self.switch.is_ready())
         {
-            return with_headers(
-                reply(pages::health(self.switch.is_ready())),
-                &parts,
-                &request_id(),
-            );
+            return with_headers(reply(page), &parts, &request_id());
         }
         let answered = self.through_backends(peer, seat, parts, body).await;
         answered.unwrap_or_else(|error| reply(answer::closing(answer::generic_error("-", &error))))
@@ -73,13 +68,8 @@ impl Hall {
         let backends = timeout(self.config.answer_timeout(), self.switch.backends()).await;
         let backends = backends.map_err(|_| answer::not_ready())?;
         let runtime = backends.test_mode.as_ref().map(|mode| mode.runtime.clone());
-        if parts.method == Method::POST && target_of(&parts) == RESET_PATH {
-            runtime.ok_or_else(answer::no_reset)?;
-            refuse_foreign_pages(&parts.headers)?;
-            drop(backends);
-            timeout(RESET_TIMEOUT, self.switch.reset())
-                .await
-                .map_err(|_| answer::not_ready())?;
+        if is_reset(&parts) {
+            Box::pin(reset(&self.switch, backends, &parts)).await?;
             return Ok(with_headers(
                 reply(pages::health(true)),
                 &parts,

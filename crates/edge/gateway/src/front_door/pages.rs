@@ -40,6 +40,36 @@ pub(crate) fn is_unsigned_read(method: &Method, headers: &HeaderMap) -> bool {
         && !headers.contains_key(header::AUTHORIZATION)
 }
 
+/// Our health page, or one of LocalStack's.
+pub(crate) fn health_at(path: &str, is_ready: bool) -> Option<Response<Bytes>> {
+    let page = match path {
+        "/health" => return Some(health(is_ready)),
+        "/_localstack/health" => {
+            let state = if is_ready { "running" } else { "starting" };
+            let names = [
+                "cloudformation",
+                "cloudwatch",
+                "dynamodb",
+                "dynamodbstreams",
+                "elasticache",
+                "iam",
+                "kms",
+                "rds",
+                "secretsmanager",
+                "sts",
+            ];
+            let services = names
+                .map(|name| format!(r#""{name}": "{state}""#))
+                .join(", ");
+            // Scripts grep for LocalStack's spacing.
+            format!(r#"{{"services": {{{services}}}, "edition": "quorate"}}"#)
+        }
+        "/_localstack/init/ready" => format!(r#"{{"completed": {is_ready}, "scripts": []}}"#),
+        _ => return None,
+    };
+    Some(health(is_ready).map(|_| page.into()))
+}
+
 /// The answer to `/health`.
 pub(crate) fn health(is_ready: bool) -> Response<Bytes> {
     let (status, word) = if is_ready {

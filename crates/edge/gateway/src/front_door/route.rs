@@ -94,7 +94,9 @@ impl ApiRequest<'_> {
         if self
             .claimed
             .is_some_and(|scope| self.backends.forwarder.serves(&scope.service))
-            && self.addressed().is_none()
+            && self
+                .addressed()
+                .is_none_or(|service| service.signing_name() == "lambda")
         {
             return FORWARDED_BYTES_MAX.clamp(config.body_bytes_max, config.bodies_bytes_max);
         }

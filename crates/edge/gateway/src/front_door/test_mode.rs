@@ -20,7 +20,13 @@ pub struct TestMode {
     pub regions: Vec<RegionName>,
     /// Requests run here, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,
+    /// Set where each access key has tables of its own.
+    pub reset_key: Option<KeyReset>,
 }
+
+/// Removes the tables of one access key.
+pub type KeyReset =
+    Box<dyn Fn(String) -> quorate_base::Boxed<'static, Result<(), String>> + Send + Sync>;
 
 impl TestMode {
     pub(crate) fn region(&self, asked: &str) -> RegionName {

@@ -40,6 +40,11 @@ impl Context<'_> {
             .unwrap_or("localhost")
     }
 
+    /// Whether another service of the gateway calls. A client always sends its host.
+    pub(crate) fn is_internal(&self) -> bool {
+        self.call.access_key.is_empty() && !self.call.headers.contains_key(http::header::HOST)
+    }
+
     /// The ARN of a table.
     pub(crate) fn table_arn(&self, name: &str) -> String {
         self.arn("dynamodb", format!("table/{name}"))

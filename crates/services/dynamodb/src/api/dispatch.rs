@@ -20,5 +20,11 @@ pub(crate) async fn dispatch(
     }
     tables::dispatch(operation, context, body)
         .await
-        .unwrap_or_else(|| Err(ApiError::unknown_operation()))
+        .unwrap_or_else(|| {
+            Err(ApiError::unknown_operation().reworded(|_| {
+                quorate_wire::unsupported::DYNAMODB
+                    .explain(operation)
+                    .unwrap_or_default()
+            }))
+        })
 }

@@ -73,6 +73,14 @@ impl ApiError {
         ApiError::of(CORAL, "UnknownOperationException", "")
     }
 
+    /// The same error in other words.
+    pub(crate) fn reworded(self, words: impl FnOnce(&str) -> String) -> ApiError {
+        ApiError {
+            message: words(&self.message),
+            ..self
+        }
+    }
+
     /// `AccessDeniedException`.
     pub(crate) fn access_denied(message: impl Into<String>) -> ApiError {
         ApiError::of(CORAL, "AccessDeniedException", message)

@@ -12,6 +12,7 @@ mod figures;
 mod items;
 mod key_lock;
 mod model;
+mod namespace;
 mod partiql;
 mod region;
 mod rights;
@@ -23,7 +24,9 @@ mod usage;
 
 pub use counters::{BOUNDS_US, Counters, Counts};
 pub use figures::{NoFigures, PartitionFigures, TableFigures};
+pub use namespace::table_prefix;
 pub use region::DynamoDbRegion;
 pub use rights::complete;
 pub use service::DynamoDbService;
+pub use tables::kinesis::{KinesisFeed, kinesis_feeds};
 pub use usage::Usage;

@@ -31,6 +31,9 @@ quorate_wire::operations! {
     UpdateTableReplicaAutoScaling: Change [GlobalSecondaryIndexUpdates ProvisionedWriteCapacityAutoScalingUpdate
         ReplicaUpdates TableName] [];
     UpdateTimeToLive: Change [TableName TimeToLiveSpecification] [];
+    DisableKinesisStreamingDestination: Change [EnableKinesisStreamingConfiguration StreamArn TableName] [];
+    EnableKinesisStreamingDestination: Change [EnableKinesisStreamingConfiguration StreamArn TableName] [];
+    UpdateKinesisStreamingDestination: Change [StreamArn TableName UpdateKinesisStreamingConfiguration] [];
     BatchExecuteStatement: DataChange [] [ReturnConsumedCapacity Statements];
     BatchWriteItem: DataChange [] [RequestItems ReturnConsumedCapacity ReturnItemCollectionMetrics];
     DeleteItem: DataChange [] [ConditionExpression ConditionalOperator Expected ExpressionAttributeNames
@@ -78,17 +81,18 @@ quorate_wire::operations! {
     DescribeStream: Read [ExclusiveStartShardId Limit ShardFilter StreamArn] [];
     GetShardIterator: Read [SequenceNumber ShardId ShardIteratorType StreamArn Timestamp] [];
     ListStreams: Read [ExclusiveStartStreamArn Limit TableName] [];
+    DescribeKinesisStreamingDestination: Read [TableName] [];
 }
 
 quorate_wire::member_names! {
     AttributeDefinitions AttributeUpdates AttributesToGet BackupArn BackupName BackupType BillingMode
         BillingModeOverride ClientRequestToken ClientToken ConditionExpression ConditionalOperator
         ConfirmRemoveSelfResourceAccess ConsistentRead DeletionProtectionEnabled DisassociationProtectionEnabled
-        ExclusiveStartBackupArn ExclusiveStartGlobalTableName ExclusiveStartKey ExclusiveStartShardId
-        ExclusiveStartStreamArn ExclusiveStartTableName Expected ExpectedRevisionId ExportArn ExportFormat ExportTime
-        ExportType ExpressionAttributeNames ExpressionAttributeValues FilterExpression FilterSpecification
-        GlobalSecondaryIndexOverride GlobalSecondaryIndexUpdates GlobalSecondaryIndexes GlobalTableName
-        GlobalTableSettingsReplicationMode GlobalTableSourceArn GlobalTableWitnessUpdates ImportArn
+        EnableKinesisStreamingConfiguration ExclusiveStartBackupArn ExclusiveStartGlobalTableName ExclusiveStartKey
+        ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName Expected ExpectedRevisionId ExportArn
+        ExportFormat ExportTime ExportType ExpressionAttributeNames ExpressionAttributeValues FilterExpression
+        FilterSpecification GlobalSecondaryIndexOverride GlobalSecondaryIndexUpdates GlobalSecondaryIndexes
+        GlobalTableName GlobalTableSettingsReplicationMode GlobalTableSourceArn GlobalTableWitnessUpdates ImportArn
         IncrementalExportSpecification IndexName InputCompressionType InputFormat InputFormatOptions Item Key
         KeyConditionExpression KeyConditions KeySchema Limit LocalSecondaryIndexOverride LocalSecondaryIndexes
         MaxResults MultiRegionConsistency NextToken OnDemandThroughput OnDemandThroughputOverride PageSize Parameters
@@ -100,6 +104,6 @@ quorate_wire::member_names! {
         ShardId ShardIterator ShardIteratorType SourceTableArn SourceTableName Statement Statements StreamArn
         StreamSpecification TableArn TableClass TableCreationParameters TableName TagKeys Tags TargetTableName
         TimeRangeLowerBound TimeRangeUpperBound TimeToLiveSpecification Timestamp TotalSegments TransactItems
-        TransactStatements UpdateExpression UseLatestRestorableTime VectorIndexOverride VectorIndexUpdates VectorIndexes
-        WarmThroughput
+        TransactStatements UpdateExpression UpdateKinesisStreamingConfiguration UseLatestRestorableTime
+        VectorIndexOverride VectorIndexUpdates VectorIndexes WarmThroughput
 }

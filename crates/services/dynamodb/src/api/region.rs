@@ -28,6 +28,10 @@ pub struct DynamoDbRegion {
     pub usage: Arc<Usage>,
     /// Whether auto scaling looks after the writes of a table, or of its index with this name.
     pub scales_writes: fn(&View, &str, Option<&str>) -> bool,
+    /// Tells why the feed with this source cannot deliver. None where Kinesis is not forwarded.
+    pub kinesis_failure: Option<fn(&View, &str) -> Option<String>>,
+    /// Whether each made-up access key has tables of its own.
+    pub tables_per_key: bool,
     /// In the mode for tests no throughput is enforced, and a change of a table is answered when it is done.
     pub is_for_tests: bool,
     /// Held while a new table takes its number. All tables share one counter, so requests that came together would conflict.

@@ -21,6 +21,7 @@ use crate::api::dispatch::dispatch;
 use crate::api::encoding::{pack, unpack};
 use crate::api::error::ApiError;
 use crate::api::model::Op;
+use crate::api::namespace::{Namespace, table_prefix};
 use crate::api::region::DynamoDbRegion;
 use crate::api::{rights, streams};
 use crate::model::TableNumber;
@@ -115,27 +116,35 @@ impl DynamoDbService {
             scope,
             ..self.context(call, &first_table)?
         };
-        let Context {
-            region, operation, ..
-        } = context;
         let body = unpack(&call.headers, &call.body)?;
-        if call
-            .headers
-            .get(&TARGET)
-            .is_some_and(|target| target.as_bytes().starts_with(STREAMS.as_bytes()))
+        if context.region.tables_per_key
+            && let Some(namespace) = table_prefix(&call.access_key).map(Namespace)
         {
-            return Box::pin(streams::dispatch(&context, &body)).await;
+            let body = namespace.request(context.operation, body);
+            return namespace.answer(context.operation, Box::pin(perform(&context, &body)).await);
         }
-        let began = Instant::now();
-        let answer = dispatch(operation, &context, &body).await;
-        region.usage.count_call(
-            context.first_table.get().copied(),
-            operation,
-            answer.as_ref().err(),
-            began.elapsed(),
-        );
-        answer
+        perform(&context, &body).await
     }
+}
+
+async fn perform(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
+    if context
+        .call
+        .headers
+        .get(&TARGET)
+        .is_some_and(|target| target.as_bytes().starts_with(STREAMS.as_bytes()))
+    {
+        return Box::pin(streams::dispatch(context, body)).await;
+    }
+    let began = Instant::now();
+    let answer = dispatch(context.operation, context, body).await;
+    context.region.usage.count_call(
+        context.first_table.get().copied(),
+        context.operation,
+        answer.as_ref().err(),
+        began.elapsed(),
+    );
+    answer
 }
 
 /// The operation's name.

@@ -104,7 +104,7 @@ pub(super) fn upkeep(
     let ago =
         |time: Duration| now_ms.saturating_sub(time.as_millis().try_into().unwrap_or(u64::MAX));
     let mut taps = Vec::new();
-    for stream in table.streams() {
+    for stream in table.all_streams() {
         let Some(kept) = log.kept(stream.tap).filter(|kept| *kept < log.next) else {
             continue;
         };

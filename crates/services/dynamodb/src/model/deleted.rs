@@ -36,6 +36,7 @@ impl TableRecord {
             ..self.clone()
         };
         record.taps.end_stream(now);
+        record.taps.end_kinesis(now);
         record
     }
 }

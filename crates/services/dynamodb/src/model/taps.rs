@@ -27,6 +27,15 @@ pub struct Stream {
     pub ended_at: Option<UnixMillis>,
 }
 
+/// A Kinesis data stream that gets a table's changes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KinesisDestination {
+    pub(crate) arn: String,
+    pub(crate) has_microseconds: bool,
+    /// Only Quorate's own sender can read it.
+    pub(crate) stream: Stream,
+}
+
 /// The taps of one table. Each change raises the revision, by which partitions tell a late word from a new one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableTaps {
@@ -36,6 +45,9 @@ pub struct TableTaps {
     backups: BTreeSet<TapId>,
     /// The one of `backups` that goes on for good.
     recovery: Option<TapId>,
+    /// The last one, also after it was disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) kinesis: Option<KinesisDestination>,
 }
 
 impl TableTaps {
@@ -50,6 +62,42 @@ impl TableTaps {
     /// Oldest first.
     pub(crate) fn streams(&self) -> &[Stream] {
         &self.streams
+    }
+
+    /// The table's own streams, and that of an enabled Kinesis destination.
+    pub(crate) fn all_streams(&self) -> impl Iterator<Item = &Stream> {
+        self.streams
+            .iter()
+            .chain(self.open_kinesis().map(|kinesis| &kinesis.stream))
+    }
+
+    pub(crate) fn open_kinesis(&self) -> Option<&KinesisDestination> {
+        self.kinesis
+            .as_ref()
+            .filter(|kinesis| kinesis.stream.ended_at.is_none())
+    }
+
+    pub(crate) fn begin_kinesis(&mut self, arn: &str, now: UnixMillis) {
+        let stream = Stream {
+            tap: self.take_id(now),
+            view: StreamView {
+                old: true,
+                new: true,
+            },
+            ended_at: None,
+        };
+        self.kinesis = Some(KinesisDestination {
+            arn: arn.to_owned(),
+            has_microseconds: false,
+            stream,
+        });
+    }
+
+    pub(crate) fn end_kinesis(&mut self, now: UnixMillis) {
+        if let Some(kinesis) = &mut self.kinesis {
+            self.revision += 1;
+            kinesis.stream.ended_at.get_or_insert(now);
+        }
     }
 
     pub(crate) fn open_stream(&self) -> Option<&Stream> {
@@ -115,7 +163,7 @@ impl TableTaps {
 
     /// As partitions are told of them.
     pub(crate) fn told(&self) -> Taps {
-        let streams = self.streams.iter().map(|stream| Tap {
+        let streams = self.all_streams().map(|stream| Tap {
             id: stream.tap,
             is_open: stream.ended_at.is_none(),
             old_images: stream.view.old,

@@ -42,7 +42,8 @@ error_table! {
         NotFound(kind: Kind, id: String) => not_found_code(*kind), "{}", not_found(*kind, id);
         AlreadyExists(kind: Kind, id: String) => bad(already_exists_code(*kind)), "{}", already_exists(*kind, id);
         InvalidState(kind: Kind, why: String) => bad(invalid_state_code(*kind)), "{why}";
-        UnknownAction(name: String) => bad("InvalidAction"), "Could not find operation {name} for version 2015-02-02";
+        UnknownAction(name: String) => bad("InvalidAction"), "{}", quorate_wire::unsupported::ELASTICACHE.explain(name)
+            .unwrap_or_else(|| format!("Could not find operation {name} for version 2015-02-02"));
         InvalidValue(why: String) => bad("InvalidParameterValue"), "{why}";
         InvalidCombination(why: String) => bad("InvalidParameterCombination"), "{why}";
         NodeGroupNotFound(name: String) => absent("NodeGroupNotFoundFault"), "Node group {name} not found.";

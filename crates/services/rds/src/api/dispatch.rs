@@ -155,7 +155,10 @@ async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
 }
 
 fn not_offered(action: &str) -> RdsError {
-    unavailable::refusal(action).unwrap_or_else(|| RdsError::UnknownAction(action.to_owned()))
+    quorate_wire::unsupported::RDS
+        .explain(action)
+        .map(RdsError::NotOffered)
+        .unwrap_or_else(|| RdsError::UnknownAction(action.to_owned()))
 }
 
 async fn is_on_member(action: &str, context: &Context<'_>) -> Result<bool> {

@@ -66,6 +66,11 @@ pub(super) fn needs(
             with_item_needs(context, vec![on(context, operation, &stream)])?
         }
         Op::TagResource | Op::UntagResource => settings(own, &body),
+        Op::EnableKinesisStreamingDestination => {
+            let mut needs = with_item_needs(context, vec![own])?;
+            needs.push(Need::new("kinesis:PutRecords", text(&body[m::StreamArn])));
+            needs
+        }
         Op::CreateTable => creation(context, operation, &body)?,
         Op::ImportTable => {
             let source = &body[m::S3BucketSource];

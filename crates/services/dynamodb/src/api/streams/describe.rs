@@ -42,7 +42,10 @@ pub(super) async fn find_by(
     is_wanted: impl Fn(&&Stream) -> bool,
 ) -> Result<Option<(Stored<TableRecord>, Stream)>, ApiError> {
     let with_stream = |table: Stored<TableRecord>| {
-        let stream = *table.record.taps.streams().iter().find(&is_wanted)?;
+        let taps = &table.record.taps;
+        let is_visible =
+            |stream: &&Stream| context.is_internal() || taps.streams().contains(stream);
+        let stream = *taps.all_streams().filter(is_visible).find(&is_wanted)?;
         Some((table, stream))
     };
     // Readers take "not found" for a shard's end, so a view that is behind must not say it.

@@ -194,6 +194,9 @@ fn record(
         }
     }
     record["dynamodb"]["SizeBytes"] = json!(bytes);
+    if context.is_internal() {
+        record["dynamodb"]["CreationMillis"] = json!(change.stamp_ms);
+    }
     if change.by_service {
         record["userIdentity"] =
             json!({ "Type": "Service", "PrincipalId": "dynamodb.amazonaws.com" });

@@ -8,7 +8,9 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::tables::backups::transfer::{EXPORTS, IMPORTS};
 use crate::api::tables::backups::{asked, continuous, export, import, restore};
-use crate::api::tables::{create, delete, information, policy, read, replicas, tags, ttl, update};
+use crate::api::tables::{
+    create, delete, information, kinesis, policy, read, replicas, tags, ttl, update,
+};
 
 /// Runs a table operation; `None` when the name is none of them.
 pub(crate) async fn dispatch(
@@ -54,6 +56,10 @@ const OPERATIONS: &[&str] = &[
     "ImportTable",
     "DescribeImport",
     "ListImports",
+    "EnableKinesisStreamingDestination",
+    "DisableKinesisStreamingDestination",
+    "UpdateKinesisStreamingDestination",
+    "DescribeKinesisStreamingDestination",
     "CreateGlobalTable",
     "DescribeGlobalTable",
     "ListGlobalTables",
@@ -76,6 +82,10 @@ async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Ve
         "PutResourcePolicy" => policy::put(context, &body).await,
         "GetResourcePolicy" => policy::get(context, &body).await,
         "DeleteResourcePolicy" => policy::delete(context, &body).await,
+        "EnableKinesisStreamingDestination" => kinesis::enable(context, &fields).await,
+        "DisableKinesisStreamingDestination" => kinesis::disable(context, &fields).await,
+        "UpdateKinesisStreamingDestination" => kinesis::update(context, &fields).await,
+        "DescribeKinesisStreamingDestination" => kinesis::describe(context, &body).await,
         "DescribeLimits" => Ok(information::limits()),
         "DescribeEndpoints" => Ok(information::endpoints(context)),
         "DescribeContinuousBackups" => continuous::describe(context, &body).await,

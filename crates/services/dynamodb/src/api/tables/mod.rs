@@ -8,6 +8,7 @@ mod delete;
 mod describe;
 mod dispatch;
 mod information;
+pub(super) mod kinesis;
 mod policy;
 mod read;
 mod replicas;

@@ -115,12 +115,12 @@ async fn a_region_without_postgresql_names_the_package() {
 async fn unknown_actions_and_regions_are_the_callers_error() {
     let world = World::new().await;
     let (status, code, message) = world
-        .refused("Action=CreateDBProxy&Version=2014-10-31")
+        .refused("Action=CreateDBNothing&Version=2014-10-31")
         .await;
     assert_eq!((status, code.as_str()), (400, "InvalidAction"));
     assert_eq!(
         message,
-        "Could not find operation CreateDBProxy for version 2014-10-31"
+        "Could not find operation CreateDBNothing for version 2014-10-31"
     );
     assert_eq!(world.refused("Version=2014-10-31").await.1, "MissingAction");
     assert_eq!(world.refused("Action=%zz").await.1, "MalformedQueryString");

@@ -161,14 +161,9 @@ async fn a_body_that_is_not_json_has_an_error_without_a_message() {
 }
 
 #[tokio::test]
-async fn operations_that_are_not_offered_are_unknown() {
+async fn operations_that_aws_lacks_too_are_unknown() {
     let world = World::new();
-    for operation in [
-        "UpdateGlobalTableSettings",
-        "DescribeKinesisStreamingDestination",
-        "DescribeContributorInsights",
-        "Nonsense",
-    ] {
+    for operation in ["Nonsense", "getitem"] {
         let (status, answer) = world.raw(operation, "{}").await;
         assert_eq!(status, 400);
         assert_eq!(

@@ -29,6 +29,8 @@ impl World {
         let catalog = Catalog::in_memory();
         let region = DynamoDbRegion {
             usage: Arc::default(),
+            kinesis_failure: None,
+            tables_per_key: false,
             scales_writes: |_, _, _| false,
             numbering: Default::default(),
             links: quorate_control::Links::new(catalog.view().clone()),

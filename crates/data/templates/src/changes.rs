@@ -1,0 +1,145 @@
+//! A change set's contents. It asks `ResourceType::forces_replacement`, as the update itself does.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::error::{Result, bail};
+use crate::evaluate::{Attributes, is_unknown};
+use crate::template::{RemovalPolicy, Template};
+use crate::types::ResourceType;
+use crate::value::differing;
+
+/// A resource as its last deployment left it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Deployed {
+    /// Its type's name.
+    pub kind: String,
+    /// Evaluated, but for dynamic references.
+    pub properties: Value,
+    /// With the value of `Ref`.
+    pub attributes: Attributes,
+    /// `DeletionPolicy`.
+    pub on_delete: RemovalPolicy,
+    /// `UpdateReplacePolicy`.
+    pub on_replace: RemovalPolicy,
+}
+
+/// The kind of a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "these are AWS's names")]
+pub enum Action {
+    Add,
+    Modify,
+    Remove,
+}
+
+/// Whether a new resource takes the old one's place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "these are AWS's names")]
+pub enum Replacement {
+    False,
+    Conditional,
+    True,
+}
+
+/// The change of one resource.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Change {
+    /// Its logical id.
+    pub id: String,
+    /// Its type's name.
+    pub kind: String,
+    /// The kind of change.
+    pub action: Action,
+    /// The properties that change, or may.
+    pub properties: BTreeMap<String, Replacement>,
+    /// The fate of the old resource, if it is removed or replaced.
+    pub policy: RemovalPolicy,
+}
+
+impl Change {
+    /// The worst of its properties.
+    #[must_use]
+    pub fn replacement(&self) -> Replacement {
+        self.properties
+            .values()
+            .max()
+            .copied()
+            .unwrap_or(Replacement::False)
+    }
+}
+
+/// The changes that bring these resources to the template.
+pub fn changes(
+    template: &Template<'_>,
+    mut deployed: BTreeMap<&str, &Deployed>,
+) -> Result<Vec<Change>> {
+    let mut known = BTreeMap::new();
+    let mut all = Vec::new();
+    for declared in &template.resources {
+        let mut change = Change {
+            id: declared.id.clone(),
+            kind: declared.kind.clone(),
+            action: Action::Modify,
+            properties: BTreeMap::new(),
+            policy: declared.on_replace,
+        };
+        let Some(old) = deployed.remove(declared.id.as_str()) else {
+            all.push(Change {
+                action: Action::Add,
+                ..change
+            });
+            continue;
+        };
+        if old.kind != declared.kind {
+            bail!(
+                "Resources/{}: Update of resource type is not permitted.",
+                declared.id
+            );
+        }
+        let own = ResourceType::named(&old.kind);
+        let new = template.preview(&declared.id, &known)?;
+        for name in differing(&old.properties, &new) {
+            let replacement = match own.map(|own| own.forces_replacement(name)) {
+                Some(false) => Replacement::False,
+                Some(true) if !is_unknown(&new[name]) => Replacement::True,
+                // An unknown value decides, or the forwarded endpoint, or a nested template.
+                _ => Replacement::Conditional,
+            };
+            change.properties.insert(name.to_owned(), replacement);
+        }
+        if old.kind == "AWS::CloudFormation::Stack" {
+            // The same URL may hold another template.
+            change
+                .properties
+                .insert("TemplateURL".into(), Replacement::Conditional);
+        }
+        if change.replacement() == Replacement::False {
+            let mut attributes = old.attributes.clone();
+            attributes.retain(|attribute, _| {
+                !own.is_some_and(|own| {
+                    change
+                        .properties
+                        .keys()
+                        .any(|name| own.changes_attribute(name, attribute))
+                })
+            });
+            known.insert(declared.id.clone(), attributes);
+        }
+        if !change.properties.is_empty()
+            || (old.on_delete, old.on_replace) != (declared.on_delete, declared.on_replace)
+        {
+            all.push(change);
+        }
+    }
+    all.extend(deployed.into_iter().map(|(id, old)| Change {
+        id: id.to_owned(),
+        kind: old.kind.clone(),
+        action: Action::Remove,
+        properties: BTreeMap::new(),
+        policy: old.on_delete,
+    }));
+    Ok(all)
+}

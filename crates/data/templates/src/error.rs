@@ -1,0 +1,23 @@
+//! The one error of this crate.
+
+/// A sentence for the template's author.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0:.2000}")]
+pub struct TemplateError(pub String);
+
+/// With a [`TemplateError`].
+pub type Result<T> = std::result::Result<T, TemplateError>;
+
+impl TemplateError {
+    /// Names the line or the part of the template.
+    pub(crate) fn at(self, place: impl std::fmt::Display) -> TemplateError {
+        TemplateError(format!("{place}: {self}"))
+    }
+}
+
+macro_rules! bail {
+    ($($message:tt)*) => {
+        return Err($crate::TemplateError(format!($($message)*)))
+    };
+}
+pub(crate) use bail;

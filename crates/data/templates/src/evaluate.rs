@@ -1,0 +1,262 @@
+//! Expressions. A value that depends on a resource that does not exist yet is *unknown*, and so is each function of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value, json};
+
+use crate::error::{Result, bail};
+use crate::functions;
+use crate::parameters::typed;
+use crate::parse::WEIGHT_MAX;
+use crate::transforms::has_untranslated;
+use crate::value::{fields, items, text, weight};
+
+/// The name among a resource's attributes of the value that `Ref` returns.
+pub const REF: &str = "Ref";
+const UNKNOWN: &str = "Fn::Unknown";
+
+/// Values by attribute name.
+pub type Attributes = BTreeMap<String, Value>;
+
+/// Everything outside a template that its expressions read, but for resources.
+#[derive(Debug, Clone, Default)]
+pub struct Environment {
+    /// Parameters, and the pseudo parameters that vary, such as `AWS::Region`.
+    pub parameters: BTreeMap<String, String>,
+    /// The exports of other stacks.
+    pub exports: BTreeMap<String, String>,
+}
+
+fn unknown() -> Value {
+    json!({ UNKNOWN: true })
+}
+
+pub(crate) fn is_unknown(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(is_unknown),
+        other => fields(other).any(|(name, field)| name == UNKNOWN || is_unknown(field)),
+    }
+}
+
+pub(crate) struct Evaluator<'a> {
+    document: &'a Value,
+    environment: &'a Environment,
+    resources: &'a BTreeMap<String, Attributes>,
+    pub(crate) conditions: BTreeMap<String, bool>,
+    /// The resources and attributes that were read.
+    pub(crate) references: BTreeSet<(String, String)>,
+    pub(crate) imports: BTreeSet<String>,
+    /// Functions can multiply their input, so their results share a budget.
+    spent: usize,
+}
+
+impl<'a> Evaluator<'a> {
+    pub(crate) fn new(
+        document: &'a Value,
+        environment: &'a Environment,
+        resources: &'a BTreeMap<String, Attributes>,
+    ) -> Self {
+        Evaluator {
+            document,
+            environment,
+            resources,
+            conditions: BTreeMap::new(),
+            references: BTreeSet::new(),
+            imports: BTreeSet::new(),
+            spent: 0,
+        }
+    }
+
+    /// Works in rounds, so that a long chain of conditions takes no stack.
+    pub(crate) fn settle_conditions(&mut self) -> Result<()> {
+        let mut open = Vec::from_iter(fields(&self.document["Conditions"]));
+        while let Some(&(first, _)) = open.first() {
+            let before = open.len();
+            for (name, expression) in &open {
+                if let Value::Bool(holds) = self
+                    .evaluate(expression)
+                    .map_err(|error| error.at(format_args!("Conditions/{name}")))?
+                {
+                    self.conditions.insert((*name).clone(), holds);
+                }
+            }
+            open.retain(|(name, _)| !self.conditions.contains_key(*name));
+            if open.len() == before {
+                bail!(
+                    "Conditions/{first}: It is circular, reads a resource, or is not a condition."
+                );
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn condition(&self, name: &Value) -> Result<Value> {
+        let name = text(name);
+        if self.document["Conditions"].get(&name).is_none() {
+            bail!("Unresolved condition dependency {name}");
+        }
+        Ok(self
+            .conditions
+            .get(&name)
+            .map_or_else(unknown, |holds| json!(holds)))
+    }
+
+    pub(crate) fn evaluate(&mut self, expression: &Value) -> Result<Value> {
+        match expression {
+            Value::Array(list) => list
+                .iter()
+                .map(|item| self.evaluate(item))
+                .filter(|item| !matches!(item, Ok(Value::Null)))
+                .collect(),
+            Value::Object(all) => {
+                let mut evaluated = Map::new();
+                for (name, field) in all {
+                    let is_function = name == REF
+                        || name.starts_with("Fn::")
+                        || (name == "Condition" && field.is_string());
+                    if is_function && all.len() == 1 {
+                        let result = self.call(name, field)?;
+                        return self.spend(result);
+                    }
+                    evaluated.insert(name.clone(), self.evaluate(field)?);
+                }
+                evaluated.retain(|_, field| !field.is_null());
+                Ok(evaluated.into())
+            }
+            scalar => self.spend(scalar.clone()),
+        }
+    }
+
+    fn spend(&mut self, value: Value) -> Result<Value> {
+        self.spent += weight(&value);
+        if self.spent > 2 * WEIGHT_MAX {
+            bail!("Functions expand to more than {} bytes.", 2 * WEIGHT_MAX);
+        }
+        Ok(value)
+    }
+
+    fn call(&mut self, name: &str, argument: &Value) -> Result<Value> {
+        match (name, items(argument)) {
+            ("Fn::If", [condition, yes, no]) => {
+                return match self.condition(condition)? {
+                    Value::Bool(holds) => self.evaluate(if holds { yes } else { no }),
+                    unknown => Ok(unknown),
+                };
+            }
+            ("Fn::Sub", [pattern, ..]) => {
+                let variables = fields(&argument[1])
+                    .map(|(name, value)| Ok((name.as_str(), self.evaluate(value)?)))
+                    .collect::<Result<_>>()?;
+                if let Value::String(pattern) = self.evaluate(pattern)? {
+                    return self.substitute(&pattern, &variables);
+                }
+            }
+            // Rules ask EC2 with these.
+            ("Fn::ValueOf" | "Fn::ValueOfAll" | "Fn::RefAll", _) => return Ok(unknown()),
+            _ => {
+                let argument = self.evaluate(argument)?;
+                if is_unknown(&argument) {
+                    return Ok(unknown());
+                }
+                if let Some(result) = self
+                    .look_up(name, &argument)?
+                    .or_else(|| functions::apply(name, &argument))
+                {
+                    return Ok(result);
+                }
+            }
+        }
+        bail!("{name} is not a function, or cannot take these arguments.")
+    }
+
+    fn look_up(&mut self, name: &str, argument: &Value) -> Result<Option<Value>> {
+        Ok(Some(match (name, items(argument)) {
+            (REF | "Fn::GetAtt", [Value::String(name)]) => self.variable(name)?,
+            ("Fn::GetAtt", parts @ [_, _, ..]) => {
+                self.variable(&Vec::from_iter(parts.iter().map(text)).join("."))?
+            }
+            ("Condition", [name]) => self.condition(name)?,
+            ("Fn::FindInMap", [map, top, second, ..]) => {
+                let found = self.document["Mappings"][text(map)][text(top)].get(text(second));
+                let Some(found) = found.or(argument.get(3).map(|options| &options["DefaultValue"]))
+                else {
+                    bail!("Unable to get mapping for {map}::{top}::{second}")
+                };
+                found.clone()
+            }
+            ("Fn::ImportValue", [Value::String(name)]) => {
+                let Some(value) = self.environment.exports.get(name) else {
+                    bail!("No export named {name} found.")
+                };
+                self.imports.insert(name.clone());
+                json!(value)
+            }
+            ("Fn::GetAZs", _) => {
+                let region = if text(argument).is_empty() {
+                    text(&self.variable("AWS::Region")?)
+                } else {
+                    text(argument)
+                };
+                json!(['a', 'b', 'c'].map(|zone| format!("{region}{zone}")))
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    /// A parameter, a resource, or `Resource.Attribute`.
+    fn variable(&mut self, name: &str) -> Result<Value> {
+        if let Some(value) = self.environment.parameters.get(name) {
+            return Ok(typed(&self.document["Parameters"][name], value));
+        }
+        let (resource, attribute) = name.split_once('.').unwrap_or((name, REF));
+        Ok(match name {
+            "AWS::NoValue" => Value::Null,
+            "AWS::Partition" => json!("aws"),
+            "AWS::URLSuffix" => json!("amazonaws.com"),
+            "AWS::NotificationARNs" => json!([]),
+            _ if self.document["Resources"].get(resource).is_some() => {
+                self.references
+                    .insert((resource.to_owned(), attribute.to_owned()));
+                self.resources
+                    .get(resource)
+                    .and_then(|known| known.get(attribute))
+                    .cloned()
+                    .unwrap_or_else(unknown)
+            }
+            // SAM's translator would have generated it.
+            _ if has_untranslated(self.document) => json!(format!("skipped-{resource}")),
+            _ => bail!("Unresolved resource dependencies [{resource}]"),
+        })
+    }
+
+    fn substitute(
+        &mut self,
+        mut pattern: &str,
+        variables: &BTreeMap<&str, Value>,
+    ) -> Result<Value> {
+        let mut result = String::new();
+        let mut is_known = true;
+        while let Some((before, rest)) = pattern.split_once("${")
+            && let Some((name, after)) = rest.split_once('}')
+        {
+            result += before;
+            if let Some(literal) = rest.strip_prefix('!') {
+                result += "${";
+                pattern = literal;
+                continue;
+            }
+            let value = match variables.get(name.trim()) {
+                Some(value) => value.clone(),
+                None => self.variable(name.trim())?,
+            };
+            is_known &= !is_unknown(&value);
+            result += &text(&self.spend(value)?);
+            pattern = after;
+        }
+        Ok(if is_known {
+            json!(result + pattern)
+        } else {
+            unknown()
+        })
+    }
+}

@@ -1,0 +1,318 @@
+//! A checked template: the resources that its conditions leave, in the order of their dependencies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::error::{Result, TemplateError, bail};
+use crate::evaluate::{Attributes, Environment, Evaluator, REF, is_unknown};
+use crate::parse::check_bounds;
+use crate::types::ResourceType;
+use crate::value::{fields, items, text};
+
+/// Twice AWS's quota.
+const RESOURCES_MAX: usize = 1_000;
+const SECTIONS: [&str; 11] = [
+    "AWSTemplateFormatVersion",
+    "Conditions",
+    "Description",
+    "Globals",
+    "Mappings",
+    "Metadata",
+    "Outputs",
+    "Parameters",
+    "Resources",
+    "Rules",
+    "Transform",
+];
+const RESOURCE_FIELDS: [&str; 13] = [
+    "Condition",
+    "Connectors",
+    "CreationPolicy",
+    "DeletionPolicy",
+    "DependsOn",
+    "Description",
+    "IgnoreGlobals",
+    "Metadata",
+    "Properties",
+    "Type",
+    "UpdatePolicy",
+    "UpdateReplacePolicy",
+    "Version",
+];
+
+/// `DeletionPolicy` or `UpdateReplacePolicy`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "these are AWS's names")]
+pub enum RemovalPolicy {
+    #[default]
+    Delete,
+    Retain,
+    RetainExceptOnCreate,
+    Snapshot,
+}
+
+/// One resource of a template.
+#[derive(Debug, Clone)]
+pub struct Declared {
+    /// Its logical id.
+    pub id: String,
+    /// Its type's name.
+    pub kind: String,
+    /// The resources that must exist first.
+    pub depends_on: BTreeSet<String>,
+    /// The attributes that the template reads, and [`REF`].
+    pub attributes: BTreeSet<String>,
+    /// `DeletionPolicy`.
+    pub on_delete: RemovalPolicy,
+    /// `UpdateReplacePolicy`.
+    pub on_replace: RemovalPolicy,
+}
+
+/// One output of a stack.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "these are AWS's names")]
+pub struct Output {
+    pub key: String,
+    pub value: String,
+    pub description: Option<String>,
+    pub export: Option<String>,
+}
+
+/// A template with its parameters.
+#[derive(Debug)]
+pub struct Template<'a> {
+    document: &'a Value,
+    environment: Environment,
+    conditions: BTreeMap<String, bool>,
+    /// Each stands after those that it depends on.
+    pub resources: Vec<Declared>,
+    /// The names of the exports that it reads.
+    pub imports: BTreeSet<String>,
+}
+
+impl<'a> Template<'a> {
+    /// The checks that need no parameters.
+    pub fn check_form(document: &Value) -> Result<()> {
+        check_bounds(document)?;
+        if let Some((name, _)) =
+            fields(document).find(|(name, _)| !SECTIONS.contains(&name.as_str()))
+        {
+            bail!("Invalid template property or properties [{name}]");
+        }
+        if !(1..=RESOURCES_MAX).contains(&fields(&document["Resources"]).count()) {
+            bail!("From 1 to {RESOURCES_MAX} Resources members must be defined.");
+        }
+        if fields(&document["Parameters"]).count() > RESOURCES_MAX {
+            bail!("At most {RESOURCES_MAX} Parameters may be defined.");
+        }
+        for (id, resource) in
+            fields(&document["Resources"]).filter(|(id, _)| !id.starts_with("Fn::"))
+        {
+            if !(1..=255).contains(&id.len())
+                || !id.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            {
+                bail!("Resource name {id:.255} is non alphanumeric.");
+            }
+            if !resource["Type"].is_string() {
+                bail!("Resources/{id}: Every Resources object must contain a Type member.");
+            }
+            // A misspelt DeletionPolicy would cost the data.
+            if let Some((name, _)) =
+                fields(resource).find(|(name, _)| !RESOURCE_FIELDS.contains(&name.as_str()))
+            {
+                bail!("Resources/{id}: Invalid template resource property '{name}'");
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks all that can be known before a resource exists.
+    pub fn new(document: &'a Value, environment: Environment) -> Result<Self> {
+        Template::check_form(document)?;
+        let nothing = BTreeMap::new();
+        let mut evaluator = Evaluator::new(document, &environment, &nothing);
+        evaluator.settle_conditions()?;
+        for (name, rule) in fields(&evaluator.evaluate(&document["Rules"])?)
+            .filter(|(_, rule)| rule["RuleCondition"] != false)
+        {
+            if let Some(failed) = items(&rule["Assertions"])
+                .iter()
+                .find(|assertion| assertion["Assert"] == false)
+            {
+                bail!(
+                    "Rules/{name}: The assertion failed. {}",
+                    text(&failed["AssertDescription"])
+                );
+            }
+        }
+        let mut resources = BTreeMap::new();
+        let mut references = BTreeSet::new();
+        for (id, resource) in fields(&document["Resources"]) {
+            let declared = declare(&mut evaluator, document, id, resource)
+                .map_err(|error| error.at(format_args!("Resources/{id}")))?;
+            resources.extend(declared.map(|declared| (id.clone(), declared)));
+            references.append(&mut evaluator.references);
+        }
+        outputs(&mut evaluator, document)?;
+        for (id, attribute) in references.into_iter().chain(evaluator.references) {
+            let Some(resource) = resources.get_mut(&id) else {
+                bail!("Unresolved resource dependencies [{id}]: its condition is false.")
+            };
+            if ResourceType::named(&resource.kind).is_some_and(|own| !own.has_attribute(&attribute))
+            {
+                bail!(
+                    "Resources/{id}: Requested attribute {attribute} does not exist in schema for {}",
+                    resource.kind
+                );
+            }
+            resource.attributes.insert(attribute);
+        }
+        Ok(Template {
+            document,
+            conditions: evaluator.conditions,
+            imports: evaluator.imports,
+            resources: in_order(resources)?,
+            environment,
+        })
+    }
+
+    fn evaluator<'e>(&'e self, resources: &'e BTreeMap<String, Attributes>) -> Evaluator<'e> {
+        let mut evaluator = Evaluator::new(self.document, &self.environment, resources);
+        evaluator.conditions.clone_from(&self.conditions);
+        evaluator
+    }
+
+    /// A resource's properties, some of which may be unknown.
+    pub(crate) fn preview(
+        &self,
+        id: &str,
+        resources: &BTreeMap<String, Attributes>,
+    ) -> Result<Value> {
+        properties(
+            &mut self.evaluator(resources),
+            &self.document["Resources"][id],
+        )
+    }
+
+    /// A resource's properties, once its dependencies exist.
+    pub fn properties(&self, id: &str, resources: &BTreeMap<String, Attributes>) -> Result<Value> {
+        let properties = self.preview(id, resources)?;
+        if let Some((name, _)) = fields(&properties).find(|(_, value)| is_unknown(value)) {
+            bail!("{name} reads an attribute that has no value.");
+        }
+        Ok(properties)
+    }
+
+    /// The outputs, once all resources exist.
+    pub fn outputs(&self, resources: &BTreeMap<String, Attributes>) -> Result<Vec<Output>> {
+        let all = outputs(&mut self.evaluator(resources), self.document)?
+            .into_iter()
+            .map(|(key, output)| {
+                if is_unknown(&output) {
+                    bail!("Outputs/{key}: It reads an attribute that has no value.");
+                }
+                Ok(Output {
+                    key,
+                    value: text(&output["Value"]),
+                    description: output.get("Description").map(text),
+                    export: output["Export"].get("Name").map(text),
+                })
+            });
+        all.collect()
+    }
+}
+
+fn is_wanted(evaluator: &Evaluator<'_>, part: &Value) -> Result<bool> {
+    Ok(part["Condition"].is_null() || evaluator.condition(&part["Condition"])? == true)
+}
+
+fn properties(evaluator: &mut Evaluator<'_>, resource: &Value) -> Result<Value> {
+    match evaluator.evaluate(&resource["Properties"])? {
+        Value::Null => Ok(json!({})),
+        properties @ Value::Object(_) => check_bounds(&properties).map(|()| properties),
+        _ => bail!("Properties must be an object."),
+    }
+}
+
+fn outputs(evaluator: &mut Evaluator<'_>, document: &Value) -> Result<Vec<(String, Value)>> {
+    let mut all = Vec::new();
+    for (key, output) in fields(&document["Outputs"]) {
+        let place = |error: TemplateError| error.at(format_args!("Outputs/{key}"));
+        if is_wanted(evaluator, output).map_err(place)? {
+            all.push((key.clone(), evaluator.evaluate(output).map_err(place)?));
+        }
+    }
+    Ok(all)
+}
+
+fn declare(
+    evaluator: &mut Evaluator<'_>,
+    document: &Value,
+    id: &str,
+    resource: &Value,
+) -> Result<Option<Declared>> {
+    if id.starts_with("Fn::") {
+        bail!("It needs a Transform.");
+    }
+    if !is_wanted(evaluator, resource)? {
+        return Ok(None);
+    }
+    let kind = text(&resource["Type"]);
+    let properties = properties(evaluator, resource)?;
+    let own = ResourceType::named(&kind);
+    own.map(|own| own.check(&properties)).transpose()?;
+    let mut policy = |name: &str| match serde_json::from_value(evaluator.evaluate(&resource[name])?)
+    {
+        Ok(Some(RemovalPolicy::Snapshot)) if own.is_some_and(|own| !own.has_snapshots()) => {
+            bail!("{name} cannot be Snapshot for {kind}.")
+        }
+        Ok(Some(policy)) => Ok(policy),
+        Ok(None) => Ok(own
+            .map(|own| own.default_policy(&properties))
+            .unwrap_or_default()),
+        Err(error) => bail!("{name}: {error}"),
+    };
+    let on_delete = policy("DeletionPolicy")?;
+    let on_replace = policy("UpdateReplacePolicy")?;
+    let mut depends_on = BTreeSet::from_iter(items(&resource["DependsOn"]).iter().map(text));
+    if let Some(missing) = depends_on
+        .iter()
+        .find(|id| document["Resources"].get(id).is_none())
+        && !crate::transforms::has_untranslated(document)
+    {
+        bail!("Unresolved resource dependencies [{missing}]");
+    }
+    // An untranslated resource stands for several, which may be on both sides of a dependency.
+    if !kind.starts_with("AWS::Serverless::") {
+        depends_on.extend(evaluator.references.iter().map(|(id, _)| id.clone()));
+    }
+    Ok(Some(Declared {
+        id: id.to_owned(),
+        kind,
+        depends_on,
+        attributes: [REF.to_owned()].into(),
+        on_delete,
+        on_replace,
+    }))
+}
+
+fn in_order(mut left: BTreeMap<String, Declared>) -> Result<Vec<Declared>> {
+    let mut ordered = Vec::new();
+    while !left.is_empty() {
+        let ready = Vec::from_iter(
+            left.values()
+                .filter(|resource| !resource.depends_on.iter().any(|id| left.contains_key(id)))
+                .map(|resource| resource.id.clone()),
+        );
+        if ready.is_empty() {
+            bail!(
+                "Circular dependency between resources: [{}]",
+                Vec::from_iter(left.into_keys()).join(", ")
+            );
+        }
+        ordered.extend(ready.iter().filter_map(|id| left.remove(id)));
+    }
+    Ok(ordered)
+}

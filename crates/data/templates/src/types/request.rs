@@ -1,0 +1,108 @@
+//! Requests from the calls of a type's row.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::facts::FACTS;
+use super::table::{Call, ResourceType};
+use crate::value::{fields, merge, set, take};
+
+/// The ways in which calls name one resource.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    /// Chosen before its creation.
+    pub name: String,
+    /// Chosen by its service, for some types.
+    pub id: Option<String>,
+    /// Known once it was read.
+    pub arn: Option<String>,
+}
+
+/// One call. Its input may hold dynamic references, and needs [`coerce`](super::coerce).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Request {
+    /// botocore's name of the API.
+    pub api: String,
+    /// As in `CreateTable`.
+    pub operation: String,
+    /// Its parameters.
+    pub input: Value,
+}
+
+impl ResourceType {
+    pub(super) fn parameters(&self, call: &Call) -> &'static BTreeSet<String> {
+        &FACTS.operations[&format!("{}:{}", call.api.as_ref().unwrap_or(&self.api), call.call)]
+    }
+
+    pub(super) fn request(
+        &self,
+        call: &Call,
+        identity: &Identity,
+        settings: &Value,
+        item: &Value,
+    ) -> Request {
+        let mut variables = json!(identity);
+        merge(&mut variables, settings);
+        variables["item"] = item.clone();
+        let mut input: Value = fields(&self.key)
+            .filter(|(name, _)| self.parameters(call).contains(*name))
+            .map(|(name, value)| (name, fill(value, &variables)))
+            .collect();
+        merge(&mut input, &fill(&call.with, &variables));
+        Request {
+            api: call.api.as_ref().unwrap_or(&self.api).clone(),
+            operation: call.call.clone(),
+            input,
+        }
+    }
+
+    /// None if the type cannot be read, or the resource has no id yet.
+    #[must_use]
+    pub fn reading(&self, identity: &Identity, settings: &Value) -> Option<Request> {
+        let call = self
+            .read
+            .as_ref()
+            .filter(|_| self.id.is_none() || identity.id.is_some())?;
+        Some(self.request(call, identity, settings, &Value::Null))
+    }
+
+    /// None if there is nothing to delete but parts.
+    #[must_use]
+    pub fn deletion(
+        &self,
+        identity: &Identity,
+        settings: &Value,
+        snapshot: Option<&str>,
+    ) -> Option<Request> {
+        let mut request = self.request(self.delete.as_ref()?, identity, settings, &Value::Null);
+        if let Some(name) = snapshot.filter(|_| !self.is_secondary(settings)) {
+            merge(
+                &mut request.input,
+                &fill(&self.snapshot, &json!({ "item": name })),
+            );
+        }
+        Some(request)
+    }
+}
+
+fn fill(pattern: &Value, variables: &Value) -> Value {
+    match pattern {
+        Value::String(path) if path.starts_with('$') => path[1..]
+            .split('.')
+            .fold(variables, |value, name| &value[name])
+            .clone(),
+        Value::Array(list) => list.iter().map(|item| fill(item, variables)).collect(),
+        Value::Object(all) => {
+            let mut filled = json!({});
+            for (name, field) in all {
+                set(&mut filled, name, fill(field, variables));
+            }
+            let spread = take(&mut filled, "...");
+            merge(&mut filled, &spread);
+            filled
+        }
+        literal => literal.clone(),
+    }
+}

@@ -1,0 +1,219 @@
+//! The next call that brings a resource's applied settings nearer to the wanted ones. A rollback only wants the old ones.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::request::{Identity, Request};
+use super::table::{Call, Part, ResourceType};
+use super::tables;
+use crate::error::{Result, bail};
+use crate::value::{differing, fields, is_same, is_true, items, set, take, text};
+
+/// One call, and the settings after it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Step {
+    /// None if the settings change without a call.
+    pub request: Option<Request>,
+    /// All applied settings, once it has succeeded.
+    pub applied: Value,
+    /// Whether `skip_other_types` lets it fail.
+    pub is_optional: bool,
+}
+
+impl Step {
+    pub(super) fn new(request: Option<Request>, applied: Value) -> Step {
+        Step {
+            request,
+            applied,
+            is_optional: false,
+        }
+    }
+}
+
+impl Part {
+    fn is_one(&self, a: &Value, b: &Value) -> bool {
+        match self.each.as_deref() {
+            None => true,
+            Some("") => is_same(a, b),
+            Some(key) => is_same(&a[key], &b[key]),
+        }
+    }
+
+    fn entries<'v>(&self, settings: &'v Value) -> &'v [Value] {
+        match &settings[&self.setting] {
+            list @ Value::Array(_) if self.each.is_none() => std::slice::from_ref(list),
+            other => items(other),
+        }
+    }
+
+    fn find<'v>(&self, settings: &'v Value, item: &Value) -> Option<&'v Value> {
+        self.entries(settings)
+            .iter()
+            .find(|other| self.is_one(item, other))
+    }
+
+    fn changed(&self, settings: &Value, item: &Value, is_set: bool) -> Value {
+        let others = self
+            .entries(settings)
+            .iter()
+            .filter(|other| !self.is_one(item, other));
+        let mut all = others.chain(is_set.then_some(item)).cloned();
+        let mut settings = settings.clone();
+        set(
+            &mut settings,
+            &self.setting,
+            if self.each.is_some() {
+                all.collect()
+            } else {
+                all.next().unwrap_or_default()
+            },
+        );
+        settings
+    }
+}
+
+impl ResourceType {
+    fn all_parts(&self) -> impl Iterator<Item = &Part> {
+        self.parts.iter().chain(&self.tags)
+    }
+
+    /// The first step. It applies the settings that its call has parameters for.
+    #[must_use]
+    pub fn creation(&self, identity: &Identity, wanted: &Value) -> Step {
+        let mut applied = json!({});
+        let call = self.create.iter().find(|call| {
+            call.when
+                .as_ref()
+                .is_none_or(|name| !wanted[name].is_null())
+        });
+        let request = call.map(|call| {
+            let mut request = self.request(call, identity, wanted, &Value::Null);
+            for (name, value) in fields(wanted) {
+                let is_parameter = self.parameters(call).contains(name);
+                if is_parameter && call.with.get(name).is_none() {
+                    request.input[name] = value.clone();
+                }
+                if is_parameter || call.covers.contains(name) || self.passive.contains(name) {
+                    applied[name] = value.clone();
+                }
+            }
+            request
+        });
+        Step::new(request, applied)
+    }
+
+    /// None when all is applied. Steps that lose data are left out until `is_final`.
+    pub fn next_step(
+        &self,
+        identity: &Identity,
+        applied: &Value,
+        wanted: &Value,
+        is_final: bool,
+    ) -> Result<Option<Step>> {
+        let step = |part: &Part, call: Option<&Call>, item, is_set| Step {
+            request: call.map(|call| {
+                self.request(call, identity, if is_set { wanted } else { applied }, item)
+            }),
+            applied: part.changed(applied, item, is_set),
+            is_optional: part.is_optional,
+        };
+        for part in self.all_parts() {
+            let goes = |old: &&Value| match part.find(wanted, old) {
+                Some(new) => part.resets && !is_same(old, new),
+                None => is_final || !part.is_unset_late,
+            };
+            if let Some(old) = part.entries(applied).iter().find(goes) {
+                return Ok(Some(step(part, part.unset.as_ref(), old, false)));
+            }
+        }
+        if self.api == "dynamodb"
+            && let Some(step) = tables::next_step(identity, applied, wanted, is_final)?
+        {
+            return Ok(Some(step));
+        }
+        if let Some(step) = self.modification(identity, applied, wanted)? {
+            return Ok(Some(step));
+        }
+        for part in self.all_parts() {
+            // Of items with one key the first counts, or they would overwrite each other for ever.
+            for new in part
+                .entries(wanted)
+                .iter()
+                .filter_map(|new| part.find(wanted, new))
+            {
+                let old = part.find(applied, new);
+                if old.is_none_or(|old| !is_same(old, new)) {
+                    let number = |value| text(value).parse::<u64>().ok();
+                    let call = part
+                        .decrease
+                        .as_ref()
+                        .filter(|_| number(new) < old.and_then(number))
+                        .unwrap_or(&part.set);
+                    return Ok(Some(step(part, Some(call), new, true)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn modification(
+        &self,
+        identity: &Identity,
+        applied: &Value,
+        wanted: &Value,
+    ) -> Result<Option<Step>> {
+        let has_own_steps = |name: &str| {
+            self.all_parts().any(|part| part.setting == name)
+                || (self.api == "dynamodb" && tables::SETTINGS.contains(&name))
+        };
+        let mut step = Step::new(None, applied.clone());
+        for name in differing(applied, wanted).filter(|name| !has_own_steps(name)) {
+            set(&mut step.applied, name, wanted[name].clone());
+            if self.passive.contains(name) {
+                continue;
+            }
+            let Some(call) = self
+                .modify
+                .as_ref()
+                .filter(|call| self.parameters(call).contains(name))
+            else {
+                if is_off(&applied[name]) && is_off(&wanted[name]) {
+                    continue;
+                }
+                bail!("Quorate cannot set or change {name} of this {}.", self.kind);
+            };
+            let value = wanted
+                .get(name)
+                .or(self.defaults.get(name))
+                .cloned()
+                .or(is_true(&applied[name]).then_some(json!(false)));
+            if value.is_some() || call.sends_all {
+                let request = step
+                    .request
+                    .get_or_insert_with(|| self.request(call, identity, wanted, &Value::Null));
+                set(&mut request.input, name, value.unwrap_or_default());
+                for (name, value) in fields(wanted).filter(|(name, _)| {
+                    call.sends_all && self.parameters(call).contains(*name) && !has_own_steps(name)
+                }) {
+                    request.input[name] = value.clone();
+                }
+            }
+        }
+        Ok((step.applied != *applied).then_some(step))
+    }
+
+    /// The settings that a resource must have before it can be deleted.
+    #[must_use]
+    pub fn detached(&self, applied: &Value) -> Value {
+        let mut settings = applied.clone();
+        for part in self.parts.iter().filter(|part| part.detaches) {
+            take(&mut settings, &part.setting);
+        }
+        settings
+    }
+}
+
+/// Whether a setting asks for nothing.
+pub(super) fn is_off(value: &Value) -> bool {
+    ["", "false", "[]", "{}"].contains(&text(value).as_str()) || text(&value["Enabled"]) == "false"
+}

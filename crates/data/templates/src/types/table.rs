@@ -1,0 +1,240 @@
+//! The rows of the `.toml` files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::facts::{FACTS, Schema};
+use crate::error::{Result, bail};
+use crate::evaluate::REF;
+use crate::template::RemovalPolicy;
+use crate::value::{fields, text};
+
+const FILES: [&str; 5] = [
+    include_str!("dynamodb.toml"),
+    include_str!("rds.toml"),
+    include_str!("elasticache.toml"),
+    include_str!("iam.toml"),
+    include_str!("others.toml"),
+];
+
+static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
+    let rows: BTreeMap<String, toml::Table> =
+        toml::from_str(&FILES.concat()).expect("a test reads the tables");
+    let types = rows
+        .iter()
+        .filter(|(kind, _)| kind.starts_with("AWS::"))
+        .map(|(kind, row)| {
+            // `like` names a row whose fields are the defaults.
+            let mut row = row.clone();
+            let mut whole = row
+                .remove("like")
+                .and_then(|like| Some(rows[like.as_str()?].clone()))
+                .unwrap_or_default();
+            whole.extend(row);
+            (
+                kind.clone(),
+                ResourceType {
+                    kind: kind.clone(),
+                    ..whole.try_into().expect("a test reads the tables")
+                },
+            )
+        });
+    types.collect()
+});
+
+/// How one type is created, read, changed and deleted.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ResourceType {
+    #[serde(skip)]
+    pub(super) kind: String,
+    /// botocore's name of its API.
+    pub api: String,
+    /// The property with its name, which is generated if absent.
+    pub(super) name: String,
+    pub(super) name_max: Option<usize>,
+    pub(super) is_lower_case: bool,
+    /// Sent with each call that has these parameters.
+    pub(super) key: Value,
+    /// Settings by the paths of their properties, where the two differ.
+    pub(super) rename: BTreeMap<String, String>,
+    /// The values of settings that a template removes. Other booleans become false, and the rest stay.
+    pub(super) defaults: Value,
+    /// Settings that need no call of their own.
+    pub(super) passive: BTreeSet<String>,
+    /// Properties that force a replacement, of those that the schema calls conditional.
+    replaces: BTreeSet<String>,
+    /// The first one whose `when` holds.
+    pub(super) create: Vec<Call>,
+    pub(super) read: Option<Call>,
+    pub(super) modify: Option<Call>,
+    pub(super) tags: Option<Part>,
+    pub(super) parts: Vec<Part>,
+    pub(super) delete: Option<Call>,
+    /// Added to the deletion for a final snapshot.
+    pub(super) snapshot: Value,
+    /// With one of these properties the data belongs to another resource, which has the snapshots.
+    secondary: Vec<String>,
+    default_policy: RemovalPolicy,
+    /// The path of the resource in the answer of a read.
+    pub at: String,
+    /// Paths within the resource, with the values that they have when it is ready.
+    pub ready: BTreeMap<String, Vec<String>>,
+    /// The path of its id in the answer of a creation, if the service chooses that.
+    pub id: Option<String>,
+    /// The path of its ARN.
+    pub arn: String,
+    /// The paths of attributes, where they differ from their names. Several are joined by `|`. `Ref` is otherwise the id or the name.
+    attributes: BTreeMap<String, String>,
+    /// Attributes, by the property whose change in place gives them new values.
+    volatile: BTreeMap<String, Vec<String>>,
+    /// Whether a read still finds it after its deletion.
+    pub lingers: bool,
+    /// Whether deleting it loses data. Such a resource is never skipped, and no rollback replaces it.
+    pub holds_data: bool,
+}
+
+/// One API call.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Call {
+    pub(super) call: String,
+    /// Where it is not the type's.
+    pub(super) api: Option<String>,
+    /// Parameters. `$Path` stands for a setting, or for `name`, `id`, `arn` or `item`. The key `...` spreads an object.
+    pub(super) with: Value,
+    /// A setting that must be present.
+    pub(super) when: Option<String>,
+    /// Settings that a creation applies, besides its parameters.
+    pub(super) covers: BTreeSet<String>,
+    /// Whether a modification sends all settings, and not only the changed ones.
+    pub(super) sends_all: bool,
+}
+
+/// A setting with calls of its own.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Part {
+    pub(super) setting: String,
+    /// For a list, the field that identifies an item; empty if the items are scalars.
+    pub(super) each: Option<String>,
+    pub(super) set: Call,
+    /// In place of `set`, for a smaller number.
+    pub(super) decrease: Option<Call>,
+    pub(super) unset: Option<Call>,
+    /// Whether a change is `unset`, then `set`.
+    pub(super) resets: bool,
+    /// Whether `unset` loses data, so that it waits until the update cannot roll back.
+    pub(super) is_unset_late: bool,
+    /// Whether it must be unset before the resource is deleted.
+    pub(super) detaches: bool,
+    /// Whether it may name something of another service, and so may be skipped.
+    pub(super) is_optional: bool,
+}
+
+impl ResourceType {
+    /// None for a type that has no row.
+    #[must_use]
+    pub fn named(kind: &str) -> Option<&'static ResourceType> {
+        TYPES.get(kind)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn all_properties()
+    -> impl Iterator<Item = (&'static ResourceType, &'static BTreeSet<String>)> {
+        TYPES.values().map(|own| (own, &own.schema().properties))
+    }
+
+    fn schema(&self) -> &'static Schema {
+        &FACTS.types[&self.kind]
+    }
+
+    pub(crate) fn check(&self, properties: &Value) -> Result<()> {
+        if let Some((name, _)) =
+            fields(properties).find(|(name, _)| !self.schema().properties.contains(*name))
+        {
+            bail!("Encountered unsupported property {name}");
+        }
+        if let Some(name) = self
+            .schema()
+            .required
+            .iter()
+            .find(|name| properties[name].is_null())
+        {
+            bail!("Property {name} cannot be empty.");
+        }
+        Ok(())
+    }
+
+    /// Whether a change of this property takes a new resource.
+    #[must_use]
+    pub fn forces_replacement(&self, property: &str) -> bool {
+        self.schema().create_only.contains(property) || self.replaces.contains(property)
+    }
+
+    pub(crate) fn changes_attribute(&self, property: &str, attribute: &str) -> bool {
+        self.volatile
+            .get(property)
+            .is_some_and(|all| all.iter().any(|own| own == attribute))
+    }
+
+    pub(crate) fn has_attribute(&self, name: &str) -> bool {
+        name == REF || self.attribute_paths().any(|(own, _)| own == name)
+    }
+
+    /// Each attribute with its path.
+    pub fn attribute_paths(&self) -> impl Iterator<Item = (&String, &String)> {
+        let plain = self
+            .schema()
+            .attributes
+            .iter()
+            .filter(|name| !self.attributes.contains_key(*name));
+        plain.map(|name| (name, name)).chain(&self.attributes)
+    }
+
+    pub(crate) fn has_snapshots(&self) -> bool {
+        !self.snapshot.is_null()
+    }
+
+    pub(super) fn is_secondary(&self, properties: &Value) -> bool {
+        // A restore names its source as a replica does, but has its own data.
+        let is_restore = !text(&properties["RestoreTime"]).is_empty()
+            || crate::value::is_true(&properties["UseLatestRestorableTime"]);
+        !is_restore
+            && self
+                .secondary
+                .iter()
+                .any(|name| !text(&properties[name]).is_empty())
+    }
+
+    pub(crate) fn default_policy(&self, properties: &Value) -> RemovalPolicy {
+        if self.is_secondary(properties) {
+            RemovalPolicy::Delete
+        } else {
+            self.default_policy
+        }
+    }
+
+    /// The name that the template gives, or else one from a stem and a random suffix.
+    #[must_use]
+    pub fn name_for(&self, properties: &Value, stem: &str, suffix: &str) -> String {
+        let mut name = text(&properties[&self.name]);
+        if name.is_empty() {
+            let room = self.name_max.unwrap_or(63) - suffix.len() - 1;
+            name = Vec::from_iter(
+                format!("{stem:.room$}-{suffix}")
+                    .split('-')
+                    .filter(|word| !word.is_empty()),
+            )
+            .join("-");
+        }
+        if self.is_lower_case && !name.contains("{{") {
+            name.to_lowercase()
+        } else {
+            name
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Resets of test mode, by Quorate's URL and by those of moto and LocalStack.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::request::Parts;
+use http::{Method, StatusCode, Uri};
+use quorate_wire::error::FrontDoorError;
+
+use crate::forward::{DEFAULT, Forwarder, Outgoing};
+use crate::front_door::answer;
+use crate::front_door::backends::{Backends, Switch};
+use crate::front_door::test_mode::{RESET_PATH, refuse_foreign_pages};
+
+/// A reset waits for the user's scripts.
+const RESET_TIMEOUT: Duration = Duration::from_secs(600);
+const EMULATORS_PATHS: [&str; 2] = ["/moto-api/reset", "/_localstack/state/reset"];
+
+pub(crate) fn is_reset(request: &Parts) -> bool {
+    let path = request.uri.path();
+    request.method == Method::POST && (path == RESET_PATH || EMULATORS_PATHS.contains(&path))
+}
+
+pub(crate) async fn reset(
+    switch: &Switch,
+    backends: Arc<Backends>,
+    request: &Parts,
+) -> Result<(), FrontDoorError> {
+    let mode = backends.test_mode.as_ref().ok_or_else(answer::no_reset)?;
+    refuse_foreign_pages(&request.headers)?;
+    // A mistyped query must not remove the other keys' tables.
+    if let Some(query) = request.uri.query() {
+        let key = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "key");
+        let (reset_key, (_, key)) = mode.reset_key.as_ref().zip(key).ok_or_else(|| {
+            failed("A reset takes only `?key=ACCESS_KEY`, and that needs --tables-per-key.".into())
+        })?;
+        let done = mode.runtime.spawn(reset_key(key.into_owned())).await;
+        return done.map_err(|_| answer::not_ready())?.map_err(failed);
+    }
+    if request.uri.path() != RESET_PATH && backends.forwarder.serves(DEFAULT) {
+        reset_emulator(&backends.forwarder, request.clone()).await?;
+    }
+    drop(backends);
+    tokio::time::timeout(RESET_TIMEOUT, switch.reset())
+        .await
+        .map_err(|_| answer::not_ready())
+}
+
+/// The endpoint need not be the emulator that the client believes in.
+async fn reset_emulator(forwarder: &Forwarder, mut request: Parts) -> Result<(), FrontDoorError> {
+    request.headers.clear();
+    for path in EMULATORS_PATHS {
+        request.uri = Uri::from_static(path);
+        if forwarder
+            .send(None, &request, Outgoing::Whole(Bytes::new()))
+            .await?
+            .status()
+            .is_success()
+        {
+            return Ok(());
+        }
+    }
+    Err(failed(format!(
+        "The forwarded endpoint cannot be reset. {RESET_PATH} resets Quorate alone."
+    )))
+}
+
+fn failed(message: String) -> FrontDoorError {
+    FrontDoorError {
+        status: StatusCode::BAD_REQUEST,
+        code: "ResetFailed",
+        message,
+    }
+}

@@ -1,0 +1,197 @@
+//! The services that work through other services' APIs, wired into a gateway: stacks, delivery and tagging.
+
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock, Weak};
+
+use bytes::Bytes;
+use http::Response;
+use quorate_base::Boxed;
+use quorate_cloudformation::{CloudFormationService, StackRegion};
+use quorate_control::{CatalogError, View};
+use quorate_delivery::{DeliveryRegion, KinesisDestination, MappingService};
+use quorate_gateway::forward::Forwarder;
+use quorate_iam::{AccessKey, Caller, Gate};
+use quorate_installation::config::Config;
+use quorate_installation::reach::GatewayRegion;
+use quorate_sdk::{Actor, Client, Endpoints, Route};
+use quorate_tagging::TaggingService;
+use quorate_wire::access::{unavailable, unreadable};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::{Call, Service, Side};
+
+/// Routes and authorizes calls as the front door does.
+struct Router {
+    /// Weak, because some of them hold this router.
+    services: OnceLock<Vec<Weak<dyn Service>>>,
+    gate: Arc<Gate>,
+    forwarder: Arc<Forwarder>,
+    is_for_tests: bool,
+}
+
+impl Router {
+    /// Looks the key up for each call, so that revoking it stops its stacks.
+    fn caller(&self, actor: &Actor, via: &str, call: &mut Call) -> Result<Caller, FrontDoorError> {
+        let directory = &self.gate.directory;
+        let session = actor
+            .role
+            .as_ref()
+            .map(|role| directory.service_session(role, via))
+            .transpose()?
+            .flatten();
+        let (id, token) = session.map_or_else(
+            || (actor.access_key.clone(), actor.token.clone()),
+            |(id, token)| (id, Some(token)),
+        );
+        let key = match directory.find(&id, token.as_deref()) {
+            Err(_) if self.is_for_tests && !self.gate.refuses_in_tests(&id) => {
+                AccessKey::unchecked(&id, &call.account)
+            }
+            found => found?,
+        };
+        if let Some(token) = token {
+            call.headers.insert(
+                "x-amz-security-token",
+                token
+                    .parse()
+                    .map_err(|error| unreadable("InvalidClientTokenId", error))?,
+            );
+        }
+        call.access_key = id;
+        Ok(Caller {
+            key: key.via(via),
+            source: None,
+            is_secure: true,
+        })
+    }
+}
+
+impl Endpoints for Router {
+    fn forwards(&self, service: &str) -> bool {
+        self.forwarder.serves(service)
+    }
+
+    fn send<'a>(
+        &'a self,
+        actor: &'a Actor,
+        route: Route,
+        name: &'a str,
+        mut call: Call,
+    ) -> Boxed<'a, Result<Response<Bytes>, FrontDoorError>> {
+        Box::pin(async move {
+            let caller = actor
+                .via
+                .as_ref()
+                .map(|via| self.caller(actor, via, &mut call))
+                .transpose()?;
+            let services: Option<Vec<_>> = self
+                .services
+                .get()
+                .and_then(|all| all.iter().map(Weak::upgrade).collect());
+            let services =
+                services.ok_or_else(|| unavailable("The gateway is starting or stopping."))?;
+            let own = services
+                .into_iter()
+                .find(|service| service.signing_name() == name)
+                .filter(|service| match route {
+                    Route::Public => {
+                        !self.forwards(name) || !matches!(service.side(&call), Side::There)
+                    }
+                    route => route == Route::Own,
+                });
+            let gate = self.gate.clone();
+            let Some(service) = own else {
+                if let Some(caller) = &caller
+                    && let Some(event) = gate.admit_forwarded(caller, name, &call)?
+                {
+                    gate.trail.note(&event);
+                }
+                return self.forwarder.call(name, call).await;
+            };
+            // A job that is dropped must not stop a handler halfway.
+            let answer = tokio::spawn(async move {
+                match caller {
+                    Some(caller) => gate.call(&caller, &*service, call).await,
+                    None => service.call(call).await,
+                }
+            });
+            answer.await.map_err(unavailable)
+        })
+    }
+}
+
+/// pip and pipx put a package's interpreter beside its programs.
+fn pythons(config: &Config) -> Vec<PathBuf> {
+    if let Some(python) = &config.sam_python {
+        return vec![python.clone()];
+    }
+    let beside = |program| {
+        Some(
+            crate::up::on_path(program)?
+                .canonicalize()
+                .ok()?
+                .with_file_name("python3"),
+        )
+    };
+    [
+        beside("sam"),
+        beside("moto_server"),
+        crate::up::on_path("python3"),
+    ]
+    .into_iter()
+    .flatten()
+    .filter(|path| path.is_file())
+    .collect()
+}
+
+fn destinations(view: &View) -> Result<Vec<KinesisDestination>, CatalogError> {
+    let feeds = quorate_dynamodb::api::kinesis_feeds(view)?.into_iter();
+    Ok(feeds
+        .map(|feed| KinesisDestination {
+            source: feed.source,
+            arn: feed.destination,
+            has_microseconds: feed.has_microseconds,
+        })
+        .collect())
+}
+
+/// Adds them above a gateway's other services, and returns a client for each region.
+pub(crate) fn add_services(
+    services: &mut Vec<Arc<dyn Service>>,
+    regions: &[GatewayRegion],
+    config: &Config,
+    gate: &Arc<Gate>,
+    forwarder: &Arc<Forwarder>,
+) -> Vec<Client> {
+    let router = Arc::new(Router {
+        services: OnceLock::new(),
+        gate: gate.clone(),
+        forwarder: forwarder.clone(),
+        is_for_tests: config.is_for_tests,
+    });
+    let client = |region: &GatewayRegion| Client {
+        endpoints: router.clone(),
+        region: region.name().clone(),
+        account: config.account_id.clone(),
+        actor: Actor::default(),
+        route: Route::Public,
+    };
+    let stacks = regions.iter().map(|region| StackRegion {
+        catalog: region.remote.catalog(),
+        client: client(region),
+        skips_other_types: config.skip_other_types,
+        pythons: pythons(config),
+    });
+    let feeds = regions.iter().map(|region| DeliveryRegion {
+        catalog: region.remote.catalog(),
+        client: client(region),
+        destinations,
+    });
+    let clients = Vec::from_iter(regions.iter().map(client));
+    services.push(Arc::new(MappingService::start(feeds)));
+    services.push(Arc::new(TaggingService(clients.clone())));
+    services.push(Arc::new(CloudFormationService::start(stacks)));
+    router
+        .services
+        .get_or_init(|| services.iter().map(Arc::downgrade).collect());
+    clients
+}

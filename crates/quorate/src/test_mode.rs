@@ -1,0 +1,57 @@
+//! Test mode's part of a gateway, with the reset of one key's tables.
+
+use quorate_dynamodb::api::table_prefix;
+use quorate_gateway::front_door::{KeyReset, TestMode};
+use quorate_installation::config::Config;
+use quorate_sdk::{Actor, ApiError, Client};
+use quorate_wire::client::texts;
+use serde_json::json;
+
+/// None outside of test mode.
+pub(crate) fn test_mode(config: &Config, clients: Vec<Client>) -> Option<TestMode> {
+    config.is_for_tests.then(|| TestMode {
+        account: config.account_id.clone(),
+        regions: clients.iter().map(|client| client.region.clone()).collect(),
+        runtime: tokio::runtime::Handle::current(),
+        reset_key: config
+            .tables_per_key
+            .then(|| -> KeyReset { Box::new(move |key| Box::pin(reset(clients.clone(), key))) }),
+    })
+}
+
+async fn reset(clients: Vec<Client>, key: String) -> Result<(), String> {
+    table_prefix(&key)
+        .ok_or("An empty key, or one that begins with AKIA or ASIA, has no tables of its own.")?;
+    for client in clients {
+        delete_tables(&client.acting_as(Actor::authorized(&key)))
+            .await
+            .map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+async fn delete_tables(client: &Client) -> Result<(), ApiError> {
+    let mut input = json!({});
+    loop {
+        let page = client.call("dynamodb", "ListTables", &input).await?;
+        for name in texts(&page, "TableNames") {
+            let table = json!({ "TableName": name });
+            if client.call("dynamodb", "DescribeTable", &table).await?["Table"]["DeletionProtectionEnabled"]
+                == true
+            {
+                client
+                    .call(
+                        "dynamodb",
+                        "UpdateTable",
+                        &json!({ "TableName": name, "DeletionProtectionEnabled": false }),
+                    )
+                    .await?;
+            }
+            client.call("dynamodb", "DeleteTable", &table).await?;
+        }
+        let Some(last) = page.get("LastEvaluatedTableName") else {
+            return Ok(());
+        };
+        input["ExclusiveStartTableName"] = last.clone();
+    }
+}

@@ -1,0 +1,262 @@
+//! Change sets. One is complete when its creation is answered.
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+use quorate_sdk::new_uuid;
+use quorate_templates::value::merge;
+use quorate_templates::{Action, Change, RemovalPolicy, Replacement};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::frame::{Refusal, Reply, require};
+use serde_json::{Value, json};
+
+use super::describe::shown_definition;
+use super::request::Request;
+use super::stacks::require_updatable;
+use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
+
+/// Of one stack. Beyond it the oldest goes, since tools leave an empty one behind at each run.
+const CHANGE_SETS_MAX: usize = 50;
+/// Tools compare these words.
+const EMPTY: &str = "The submitted information didn't contain changes. Submit different information to create a change set.";
+
+impl Request<'_> {
+    fn find_change_set(&self, stack: &Stack) -> Result<Option<Stored<ChangeSet>>, Refusal> {
+        let name = self.input.change_set_name.required_text()?;
+        Ok(stack
+            .records::<ChangeSet>(self.region.view())?
+            .into_iter()
+            .find(|set| set.record.name == name || set.record.arn == name))
+    }
+
+    pub(super) fn change_set(&self) -> Result<(Stored<Stack>, Stored<ChangeSet>), Refusal> {
+        if let Some(stack) = self.find_stack()?
+            && let Some(set) = self.find_change_set(&stack.record)?
+        {
+            return Ok((stack, set));
+        }
+        let message = format!(
+            "ChangeSet [{:.256}] does not exist",
+            self.input.change_set_name.required_text()?
+        );
+        Err(FrontDoorError {
+            status: http::StatusCode::NOT_FOUND,
+            code: "ChangeSetNotFound",
+            message,
+        }
+        .into())
+    }
+
+    pub(super) async fn create_change_set(&self) -> Reply {
+        let input = self.input;
+        let name = input.change_set_name.required_text()?;
+        require(
+            name.len() <= 128 && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-'),
+            || "ChangeSetName has at most 128 letters, digits and hyphens.".into(),
+        )?;
+        let (stack, mut txn) = match (input.change_set_type.text(), self.find_stack()?) {
+            (Some("CREATE"), None) => {
+                let (mut stack, txn) = self.region.new_stack(input.stack_name.required_text()?)?;
+                let txn = stack.enter(
+                    Status::ReviewInProgress,
+                    Some("User Initiated".into()),
+                    self.region.view(),
+                    txn,
+                );
+                (stack, txn)
+            }
+            (Some("CREATE"), Some(stored)) => {
+                require(stored.record.status == Status::ReviewInProgress, || {
+                    format!(
+                        "Stack [{}] already exists and cannot be created again with the changeSet [{name}].",
+                        stored.record.name
+                    )
+                })?;
+                (stored.record.clone(), Txn::new().hold(&stored))
+            }
+            _ => {
+                input.change_set_type.only("UPDATE")?;
+                let stored = self.stack()?;
+                require_updatable(&stored.record)?;
+                (stored.record.clone(), Txn::new().hold(&stored))
+            }
+        };
+        match self.find_change_set(&stack)? {
+            Some(set)
+                if set.record.token.is_some()
+                    && set.record.token == input.client_token.cloned() =>
+            {
+                return Ok(json!({ "Id": set.record.arn, "StackId": stack.arn }));
+            }
+            Some(set) if is_executed(&stack, &set.record) => txn = txn.remove(&set),
+            Some(_) => {
+                return Err(Refusal::Conflict(format!(
+                    "ChangeSet {name} already exists"
+                )));
+            }
+            None => {}
+        }
+        let definition = self.definition(&stack).await?;
+        let set = ChangeSet {
+            name: name.to_owned(),
+            arn: self
+                .client
+                .arn("cloudformation", format!("changeSet/{name}/{}", new_uuid())),
+            description: input.description.cloned(),
+            token: input.client_token.cloned(),
+            created_at: UnixMillis::now(),
+            role: input.role_arn.non_empty().map(str::to_owned),
+            on_failure: input.on_stack_failure.parse()?,
+            changes: self.changes(&stack, &definition)?,
+        };
+        let mut others = stack.records::<ChangeSet>(self.region.view())?;
+        others.sort_by_key(|other| other.revision);
+        txn = others
+            .iter()
+            .rev()
+            .skip(CHANGE_SETS_MAX - 1)
+            .fold(txn, |txn, old| without(txn, &stack, old));
+        let id = stack.new_record_id();
+        self.region
+            .catalog
+            .commit(txn.put(&id, &set).put(&id, &definition))
+            .await?;
+        Ok(json!({ "Id": set.arn, "StackId": stack.arn }))
+    }
+
+    pub(super) async fn execute_change_set(&self) -> Reply {
+        let (stored, set) = self.change_set()?;
+        let txn = Txn::new().require(&stored).require(&set);
+        let mut stack = stored.record;
+        match execution_status(&stack, &set.record) {
+            "AVAILABLE" => {}
+            _ if self.is_repeated(&stack) => return Ok(json!({ "StackId": stack.arn })),
+            status => {
+                return Err(Refusal::coded(
+                    "InvalidChangeSetStatus",
+                    format!(
+                        "ChangeSet [{}] cannot be executed in its current execution status of [{status}]",
+                        set.record.arn
+                    ),
+                ));
+            }
+        }
+        let status = if stack.status == Status::ReviewInProgress {
+            Status::CreateInProgress
+        } else {
+            Status::UpdateInProgress
+        };
+        // An export may have changed since, and with it the replacements.
+        let present = self.changes(&stack, &self.region.definition(&set.id)?.record)?;
+        require(present == set.record.changes, || {
+            "The change set is obsolete. Create a new one.".into()
+        })?;
+        let mut operation = self.operation(&stack)?;
+        operation.actor.role = set.record.role.or(operation.actor.role);
+        operation.on_failure = set.record.on_failure.unwrap_or(operation.on_failure);
+        operation.change_set = Some(set.record.arn);
+        stack.definition = set.id;
+        stack.updated_at = Some(UnixMillis::now());
+        self.begin(stack, operation, status, txn).await
+    }
+
+    pub(super) async fn delete_change_set(&self) -> Reply {
+        let stored = self.stack()?;
+        if let Some(set) = self.find_change_set(&stored.record)? {
+            self.region
+                .catalog
+                .commit(without(Txn::new().require(&stored), &stored.record, &set))
+                .await?;
+        }
+        Ok(json!({ "StackId": stored.record.arn }))
+    }
+
+    pub(super) fn describe_change_set(&self) -> Reply {
+        let (stack, set) = self.change_set()?;
+        let resources = self.region.resources(&stack.record)?;
+        let mut shown = shown_definition(&self.region.definition(&set.id)?.record);
+        merge(&mut shown, &summary(&stack.record, &set.record));
+        shown["Changes"] = set
+            .record
+            .changes
+            .iter()
+            .flatten()
+            .map(|change| shown_change(change, resources.get(&change.id)))
+            .collect();
+        Ok(shown)
+    }
+
+    pub(super) fn list_change_sets(&self) -> Reply {
+        let stack = self.stack()?.record;
+        let sets = stack
+            .records::<ChangeSet>(self.region.view())?
+            .into_iter()
+            .filter(|set| !is_executed(&stack, &set.record));
+        self.page(
+            "Summaries",
+            sets.map(|set| (set.id, summary(&stack, &set.record))),
+        )
+    }
+}
+
+fn is_executed(stack: &Stack, set: &ChangeSet) -> bool {
+    stack.operation.change_set.as_ref() == Some(&set.arn)
+}
+
+/// The definition of an executed change set belongs to the stack.
+fn without(txn: Txn, stack: &Stack, set: &Stored<ChangeSet>) -> Txn {
+    if is_executed(stack, &set.record) {
+        txn.remove(set)
+    } else {
+        txn.remove(set).discard::<Definition>(&set.id)
+    }
+}
+
+fn execution_status(stack: &Stack, set: &ChangeSet) -> &'static str {
+    match stack.status {
+        _ if set.changes.is_none() => "UNAVAILABLE",
+        _ if !is_executed(stack, set) => "AVAILABLE",
+        Status::CreateComplete | Status::UpdateComplete => "EXECUTE_COMPLETE",
+        status if status.is_running() => "EXECUTE_IN_PROGRESS",
+        _ => "EXECUTE_FAILED",
+    }
+}
+
+fn summary(stack: &Stack, set: &ChangeSet) -> Value {
+    json!({
+        "StackId": stack.arn,
+        "StackName": stack.name,
+        "ChangeSetId": set.arn,
+        "ChangeSetName": set.name,
+        "Description": set.description,
+        "CreationTime": set.created_at.to_iso8601(),
+        "Status": if set.changes.is_some() { "CREATE_COMPLETE" } else { "FAILED" },
+        "StatusReason": set.changes.is_none().then_some(EMPTY),
+        "ExecutionStatus": execution_status(stack, set),
+    })
+}
+
+fn shown_change(change: &Change, resource: Option<&Resource>) -> Value {
+    let fate = match change.policy {
+        RemovalPolicy::Delete => "Delete",
+        RemovalPolicy::Snapshot => "Snapshot",
+        RemovalPolicy::Retain | RemovalPolicy::RetainExceptOnCreate => "Retain",
+    };
+    let policy = match change.action {
+        Action::Remove => Some(fate.to_owned()),
+        _ => (change.replacement() != Replacement::False).then(|| format!("ReplaceAnd{fate}")),
+    };
+    let details = change.properties.iter().map(|(name, replacement)| {
+  let (evaluation, recreation) = match replacement { Replacement::False => ("Static", "Never"), Replacement::Conditional => ("Dynamic", "Conditionally"), Replacement::True => ("Static", "Always") };
+  json!({ "Evaluation": evaluation, "Target": { "Attribute": "Properties", "Name": name, "RequiresRecreation": recreation } })
+ });
+    json!({ "Type": "Resource", "ResourceChange": {
+        "Action": change.action,
+        "LogicalResourceId": change.id,
+        "PhysicalResourceId": resource.map(Resource::physical_id),
+        "ResourceType": change.kind,
+        "Replacement": (change.action == Action::Modify).then(|| change.replacement()),
+        "PolicyAction": policy,
+        "Scope": Vec::from_iter((!change.properties.is_empty()).then_some("Properties")),
+        "Details": Vec::from_iter(details),
+    } })
+}

@@ -1,0 +1,229 @@
+//! The calls that only read.
+
+use std::collections::BTreeSet;
+
+use quorate_base::UnixMillis;
+use quorate_templates::value::{fields, items, merge, text};
+use quorate_templates::{Template, is_hidden, parse};
+use quorate_wire::frame::{Pager, Refusal, Reply, require};
+use serde_json::{Value, json};
+
+use super::model::Op;
+use super::request::{Request, has_iam_resources};
+use crate::error::Failure;
+use crate::model::{Definition, Event, OnFailure, Stack};
+
+const PAGE: u64 = 100;
+
+pub(super) fn shown_definition(definition: &Definition) -> Value {
+    let parameters = definition.parameters.iter().map(|(name, value)| {
+  if is_hidden(&definition.document, name) { json!({ "ParameterKey": name, "ParameterValue": "****" }) } else { json!({ "ParameterKey": name, "ParameterValue": value, "ResolvedValue": definition.resolved.get(name) }) }
+ });
+    json!({
+        "Description": definition.document.get("Description").map(text),
+        "Parameters": Vec::from_iter(parameters),
+        "Tags": Vec::from_iter(definition.tags.iter().map(|(key, value)| json!({ "Key": key, "Value": value }))),
+        "Capabilities": definition.capabilities,
+        "NotificationARNs": [],
+    })
+}
+
+fn summary(stack: &Stack) -> Value {
+    json!({
+        "StackId": stack.arn,
+        "StackName": stack.name,
+        "StackStatus": stack.status,
+        "StackStatusReason": stack.reason,
+        "CreationTime": stack.created_at.to_iso8601(),
+        "LastUpdatedTime": stack.updated_at.map(UnixMillis::to_iso8601),
+        "DeletionTime": stack.deleted_at.map(UnixMillis::to_iso8601),
+        "RootId": stack.ancestors.first(),
+        "ParentId": stack.ancestors.last(),
+        "DriftInformation": { "StackDriftStatus": "NOT_CHECKED" },
+    })
+}
+
+/// `time` is the name that the answer has for the event's time.
+fn shown_event(stack: &Stack, event: &Event, time: &str) -> Value {
+    json!({
+        "StackId": stack.arn,
+        "StackName": stack.name,
+        "LogicalResourceId": event.logical_id,
+        "PhysicalResourceId": event.physical_id,
+        "ResourceType": event.kind,
+        "ResourceStatus": event.status,
+        "ResourceStatusReason": event.reason,
+        "ClientRequestToken": event.token,
+        time: event.at.to_iso8601(),
+    })
+}
+
+impl Request<'_> {
+    pub(super) fn page(&self, name: &str, all: impl IntoIterator<Item = (String, Value)>) -> Reply {
+        let (items, token) = Pager::new(PAGE, &self.input.next_token)?.cut(all);
+        Ok(json!({ name: items, "NextToken": token }))
+    }
+
+    fn shown_stack(&self, stack: &Stack) -> Reply {
+        let outputs = stack.outputs.iter().map(|it| json!({ "OutputKey": it.key, "OutputValue": it.value, "Description": it.description, "ExportName": it.export }));
+        let mut shown = json!({
+            "Outputs": (!stack.outputs.is_empty()).then(|| Vec::from_iter(outputs)),
+            "ChangeSetId": stack.operation.change_set,
+            "RoleARN": stack.operation.actor.role,
+            "DisableRollback": stack.operation.on_failure == OnFailure::DoNothing,
+            "EnableTerminationProtection": stack.is_protected,
+        });
+        merge(&mut shown, &summary(stack));
+        merge(
+            &mut shown,
+            &shown_definition(&self.region.definition(&stack.definition)?.record),
+        );
+        Ok(shown)
+    }
+
+    pub(super) fn describe_stacks(&self) -> Reply {
+        let stacks = match self.input.stack_name.non_empty() {
+            Some(_) => vec![self.stack()?],
+            None => self
+                .region
+                .view()
+                .select(|stack: &Stack| stack.deleted_at.is_none())?,
+        };
+        let shown = stacks
+            .iter()
+            .map(|stack| Ok((stack.record.arn.clone(), self.shown_stack(&stack.record)?)));
+        self.page("Stacks", shown.collect::<Result<Vec<_>, Refusal>>()?)
+    }
+
+    pub(super) fn list_stacks(&self) -> Reply {
+        let statuses = self.input.stack_status_filter.items();
+        let stacks = self.region.view().select(|stack: &Stack| {
+            statuses.is_empty() || statuses.contains(&stack.status.to_string())
+        })?;
+        self.page(
+            "StackSummaries",
+            stacks
+                .iter()
+                .map(|stack| (stack.record.arn.clone(), summary(&stack.record))),
+        )
+    }
+
+    pub(super) fn describe_events(&self) -> Reply {
+        let stack = self.stack()?.record;
+        let newest_first = stack
+            .records::<Event>(self.region.view())?
+            .into_iter()
+            .map(|event| {
+                let mut shown = shown_event(&stack, &event.record, "Timestamp");
+                shown["EventId"] = json!(event.id);
+                ((u64::MAX - event.revision.0).to_string(), shown)
+            });
+        self.page("StackEvents", newest_first)
+    }
+
+    pub(super) fn describe_resources(&self, operation: Op) -> Reply {
+        let stack = self.stack()?.record;
+        let asked = &self.input.logical_resource_id;
+        let time = if operation == Op::DescribeStackResources {
+            "Timestamp"
+        } else {
+            "LastUpdatedTimestamp"
+        };
+        let mut all = self
+            .region
+            .resources(&stack)?
+            .into_iter()
+            .filter(|(id, _)| asked.admits(id))
+            .map(|(id, resource)| (id, shown_event(&stack, &resource.event(), time)));
+        match operation {
+            Op::ListStackResources => self.page("StackResourceSummaries", all),
+            Op::DescribeStackResources => {
+                Ok(json!({ "StackResources": Vec::from_iter(all.map(|(_, shown)| shown)) }))
+            }
+            _ => {
+                let missing = format!(
+                    "Resource {:.255} does not exist for stack {}",
+                    asked.required_text()?,
+                    stack.name
+                );
+                Ok(
+                    json!({ "StackResourceDetail": all.next().ok_or(Refusal::NotFound(missing))?.1 }),
+                )
+            }
+        }
+    }
+
+    pub(super) fn get_template(&self) -> Reply {
+        let id = match self.input.change_set_name.get() {
+            Some(_) => self.change_set()?.1.id,
+            None => self.stack()?.record.definition,
+        };
+        let definition = &self.region.definition(&id)?.record;
+        let body = if self.input.template_stage.text() == Some("Processed") {
+            text(&definition.document)
+        } else {
+            definition.body.clone()
+        };
+        Ok(json!({ "TemplateBody": body, "StagesAvailable": ["Original", "Processed"] }))
+    }
+
+    pub(super) async fn summarize(&self) -> Reply {
+        let document = match self.body().await? {
+            Some(body) => parse(&body)
+                .and_then(|document| Template::check_form(&document).map(|()| document))
+                .map_err(Failure::from)?,
+            None => self
+                .region
+                .definition(&self.stack()?.record.definition)?
+                .record
+                .document
+                .clone(),
+        };
+        let parameters = fields(&document["Parameters"]).map(|(name, declared)| {
+            json!({
+                "ParameterKey": name,
+                "ParameterType": text(&declared["Type"]),
+                "DefaultValue": declared.get("Default").map(text),
+                "Description": declared.get("Description").map(text),
+                "NoEcho": is_hidden(&document, name),
+            })
+        });
+        Ok(json!({
+            "Description": document.get("Description").map(text),
+            "Parameters": Vec::from_iter(parameters),
+            "Capabilities": Vec::from_iter(has_iam_resources(&document).then_some("CAPABILITY_IAM")),
+            "ResourceTypes": BTreeSet::from_iter(fields(&document["Resources"]).map(|(_, it)| text(&it["Type"]))),
+            "DeclaredTransforms": Vec::from_iter(items(&document["Transform"]).iter().map(text)),
+        }))
+    }
+
+    pub(super) fn list_exports(&self) -> Reply {
+        let stacks = self.region.view().table::<Stack>()?;
+        let all = stacks.iter().flat_map(|stack| {
+            stack.record.exports().map(|(name, value)| {
+                (
+                    name.clone(),
+                    json!({ "ExportingStackId": stack.record.arn, "Name": name, "Value": value }),
+                )
+            })
+        });
+        self.page("Exports", all)
+    }
+
+    pub(super) fn list_imports(&self) -> Reply {
+        let name = self.input.export_name.required_text()?;
+        let stacks = self
+            .region
+            .view()
+            .select(|stack: &Stack| stack.imports.contains(name))?;
+        require(!stacks.is_empty(), || {
+            format!("Export '{name:.255}' is not imported by any stack.")
+        })?;
+        self.page(
+            "Imports",
+            stacks
+                .into_iter()
+                .map(|stack| (stack.id, json!(stack.record.name))),
+        )
+    }
+}

@@ -1,0 +1,11 @@
+//! CloudFormation's API. Handlers validate and write intent; `run` does the work.
+
+mod change_sets;
+mod describe;
+#[allow(unreachable_pub, reason = "it is generated")]
+mod model;
+mod request;
+mod service;
+mod stacks;
+
+pub use service::CloudFormationService;

@@ -1,0 +1,178 @@
+//! The stack, the definition and the permissions that a request names.
+
+use quorate_control::Stored;
+use quorate_sdk::Client;
+use quorate_templates::value::{fields, is_true, text};
+use quorate_templates::{Change, changes};
+use quorate_wire::access::{Need, pass_role};
+use quorate_wire::frame::{Refusal, require};
+use quorate_wire::model::Operations;
+use quorate_wire::tags::check_tag_map;
+use serde_json::Value;
+
+use super::model::{Input, Op};
+use crate::definition::{fetch, prepare};
+use crate::error::Failure;
+use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
+use crate::region::StackRegion;
+
+pub(super) struct Request<'a> {
+    pub(super) region: &'a StackRegion,
+    pub(super) input: &'a Input,
+    pub(super) client: Client,
+}
+
+pub(super) fn has_iam_resources(document: &Value) -> bool {
+    fields(&document["Resources"])
+        .any(|(_, resource)| text(&resource["Type"]).starts_with("AWS::IAM::"))
+}
+
+impl Request<'_> {
+    pub(super) fn find_stack(&self) -> Result<Option<Stored<Stack>>, Refusal> {
+        if let Some(name) = self.input.stack_name.non_empty() {
+            return Ok(self.region.find(name)?);
+        }
+        let view = self.region.view();
+        let record_id = match (
+            self.input.change_set_name.non_empty(),
+            self.input.physical_resource_id.non_empty(),
+        ) {
+            (Some(arn), _) => view
+                .find(|set: &ChangeSet| set.arn == arn)?
+                .map(|set| set.id),
+            (_, Some(id)) => view
+                .find(|resource: &Resource| resource.physical_id() == id)?
+                .map(|resource| resource.id),
+            _ => None,
+        };
+        Ok(record_id
+            .and_then(|id| Some(view.read(id.split_once('/')?.0)))
+            .transpose()?
+            .flatten())
+    }
+
+    pub(super) fn stack(&self) -> Result<Stored<Stack>, Refusal> {
+        self.find_stack()?.ok_or_else(|| {
+            Refusal::NotFound(format!(
+                "Stack with id {:.256} does not exist",
+                self.input.stack_name.text().unwrap_or_default()
+            ))
+        })
+    }
+
+    fn tags(&self) -> Option<impl Iterator<Item = (String, String)>> {
+        self.input.tags.get().map(|tags| tags.0.iter().cloned())
+    }
+
+    /// The calls that a stack makes are authorized one by one, later.
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let action = format!("cloudformation:{}", operation.name());
+        let own = match (self.find_stack()?, self.input.stack_name.non_empty()) {
+            (Some(stack), _) => Need::new(action, &stack.record.arn).resource_tags(
+                &self
+                    .region
+                    .definition(&stack.record.definition)?
+                    .record
+                    .tags,
+            ),
+            (None, Some(name)) => Need::new(
+                action,
+                self.client.arn("cloudformation", format!("stack/{name}/*")),
+            ),
+            (None, None) => Need::new(action, "*"),
+        };
+        let mut needs = vec![
+            own.request_tags(self.tags().into_iter().flatten())
+                .with_unknown_service_keys(),
+        ];
+        needs.extend(
+            self.input
+                .role_arn
+                .non_empty()
+                .map(|role| pass_role(role, "cloudformation")),
+        );
+        Ok(needs)
+    }
+
+    pub(super) async fn body(&self) -> Result<Option<String>, Refusal> {
+        Ok(match self.input.template_url.non_empty() {
+            Some(url) => Some(fetch(&self.client, url).await?),
+            None => self.input.template_body.cloned(),
+        })
+    }
+
+    pub(super) async fn definition(&self, stack: &Stack) -> Result<Definition, Refusal> {
+        let previous = &self.region.definition(&stack.definition)?.record;
+        require(
+            !self
+                .input
+                .rollback_configuration
+                .get()
+                .is_some_and(|asked| asked["RollbackTriggers"].is_array()),
+            || "Quorate does not offer RollbackTriggers.".into(),
+        )?;
+        let body = self.body().await?.or(self
+            .input
+            .use_previous_template
+            .is_true()
+            .then(|| previous.body.clone()));
+        let mut definition = Definition {
+            body: body.ok_or(Refusal::Missing("TemplateBody"))?,
+            tags: self
+                .tags()
+                .map_or_else(|| previous.tags.clone(), Iterator::collect),
+            capabilities: self.input.capabilities.items().to_vec(),
+            ..Definition::default()
+        };
+        check_tag_map(&definition.tags).map_err(Refusal::Invalid)?;
+        for parameter in self.input.parameters.items() {
+            let name = text(&parameter["ParameterKey"]);
+            let value = if is_true(&parameter["UsePreviousValue"]) {
+                previous.parameters.get(&name).cloned()
+            } else {
+                Some(text(&parameter["ParameterValue"]))
+            };
+            let value = value.ok_or_else(|| {
+                Refusal::Invalid(format!("The parameter {name:.255} has no previous value."))
+            })?;
+            definition.parameters.insert(name, value);
+        }
+        let definition = prepare(self.region, &self.client, stack, definition).await?;
+        if has_iam_resources(&definition.document)
+            && !definition
+                .capabilities
+                .iter()
+                .any(|name| name.ends_with("_IAM"))
+        {
+            return Err(Refusal::coded(
+                "InsufficientCapabilitiesException",
+                "Requires capabilities : [CAPABILITY_IAM]",
+            ));
+        }
+        Ok(definition)
+    }
+
+    /// None if the stack already has this definition.
+    pub(super) fn changes(
+        &self,
+        stack: &Stack,
+        new: &Definition,
+    ) -> Result<Option<Vec<Change>>, Failure> {
+        let old = &self.region.definition(&stack.definition)?.record;
+        let resources = self.region.resources(stack)?;
+        let deployed = resources
+            .iter()
+            .map(|(id, resource)| (id.as_str(), &resource.deployed));
+        let changes = changes(&self.region.template(stack, new)?, deployed.collect())?;
+        let is_settled = |resource: &Resource| match resource.status {
+            Status::CreateSkipped => self.region.skips_other_types,
+            status => matches!(status, Status::CreateComplete | Status::UpdateComplete),
+        };
+        let is_same = (&old.document, &old.parameters, &old.resolved, &old.tags)
+            == (&new.document, &new.parameters, &new.resolved, &new.tags);
+        Ok(
+            (!is_same || !changes.is_empty() || !resources.values().all(is_settled))
+                .then_some(changes),
+        )
+    }
+}

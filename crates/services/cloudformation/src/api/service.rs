@@ -1,0 +1,210 @@
+//! Dispatch, and the choice between our stacks and those of the forwarded endpoint.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::Response;
+use quorate_control::retry;
+use quorate_sdk::{Actor, Route, run_jobs};
+use quorate_templates::value::{fields, text};
+use quorate_wire::access::{Depth, Need, Needs, Operation};
+use quorate_wire::error::{FrontDoorError, bad};
+use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal, Reply};
+use quorate_wire::model::Operations;
+use quorate_wire::service::{Answer, Call, Service, Side};
+use quorate_wire::xml::Element;
+use serde_json::{Value, json};
+
+use super::model::{Input, Op};
+use super::request::Request;
+use crate::region::StackRegion;
+
+const NAME: &str = "cloudformation";
+
+struct Stacks(Vec<Arc<StackRegion>>);
+
+impl Stacks {
+    fn region(&self, call: &Call) -> Result<&Arc<StackRegion>, Refusal> {
+        self.0
+            .iter()
+            .find(|region| region.client.region == call.region)
+            .ok_or_else(|| {
+                Refusal::Invalid(format!("This gateway does not serve {}.", call.region))
+            })
+    }
+
+    async fn read<'a>(&'a self, parsed: &'a Parsed<'_, Self>) -> Result<Request<'a>, Refusal> {
+        let region = self.region(parsed.call)?;
+        region.catalog.current_view().await?;
+        Ok(Request {
+            region,
+            input: &parsed.input,
+            client: region.client.acting_as(Actor::of(parsed.call, NAME)),
+        })
+    }
+}
+
+async fn dispatch(operation: Op, request: Request<'_>) -> Reply {
+    match operation {
+        Op::CreateStack => request.create_stack().await,
+        Op::UpdateStack => request.update_stack().await,
+        Op::DeleteStack => request.delete_stack().await,
+        Op::CancelUpdateStack | Op::ContinueUpdateRollback | Op::RollbackStack => {
+            request.roll_back(operation).await
+        }
+        Op::UpdateTerminationProtection => request.protect().await,
+        Op::CreateChangeSet => request.create_change_set().await,
+        Op::ExecuteChangeSet => request.execute_change_set().await,
+        Op::DeleteChangeSet => request.delete_change_set().await,
+        Op::DescribeChangeSet => request.describe_change_set(),
+        Op::ListChangeSets => request.list_change_sets(),
+        Op::DescribeStacks => request.describe_stacks(),
+        Op::ListStacks => request.list_stacks(),
+        Op::DescribeStackEvents => request.describe_events(),
+        Op::DescribeStackResource | Op::DescribeStackResources | Op::ListStackResources => {
+            request.describe_resources(operation)
+        }
+        Op::GetTemplate => request.get_template(),
+        Op::GetTemplateSummary | Op::ValidateTemplate => request.summarize().await,
+        Op::ListExports => request.list_exports(),
+        Op::ListImports => request.list_imports(),
+    }
+}
+
+fn elements(value: &Value) -> Vec<Element> {
+    fields(value)
+        .filter(|(_, field)| !field.is_null())
+        .map(|(name, field)| element(name, field))
+        .collect()
+}
+
+fn element(name: &str, value: &Value) -> Element {
+    match value {
+        Value::Object(_) => Element::new(name.to_owned()).with_all(elements(value)),
+        Value::Array(items) => {
+            Element::new(name.to_owned()).with_all(items.iter().map(|item| element("member", item)))
+        }
+        // The XML writer has no carriage return, and would put U+FFFD into a template.
+        scalar => Element::text(name.to_owned(), text(scalar).replace("\r\n", "\n")),
+    }
+}
+
+impl Api for Stacks {
+    const SIGNING_NAME: &'static str = NAME;
+    const FORMAT: Format = Format::Query("http://cloudformation.amazonaws.com/doc/2010-05-15/");
+    const CODES: Codes = Codes {
+        not_found: bad("ValidationError"),
+        conflict: bad("AlreadyExistsException"),
+        not_offered: bad("ServiceNotOffered"),
+        ..Codes::with_invalid("ValidationError")
+    };
+    type Op = Op;
+    type Input = Input;
+
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        self.read(parsed).await?.needs(parsed.operation)
+    }
+
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        let result =
+            retry(|| async { dispatch(parsed.operation, self.read(parsed).await?).await }).await?;
+        Ok(Output::Xml(elements(&result)))
+    }
+}
+
+/// CloudFormation, in all regions that this gateway serves. A stack that the forwarded endpoint already has stays there.
+pub struct CloudFormationService(Stacks);
+
+impl CloudFormationService {
+    /// Also starts each region's jobs.
+    pub fn start(regions: impl IntoIterator<Item = StackRegion>) -> CloudFormationService {
+        let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
+        for region in &regions {
+            tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
+        }
+        CloudFormationService(Stacks(regions))
+    }
+
+    /// The answer of the forwarded endpoint, if only that has the call's stack or change set. Any error on the way leaves the call to us.
+    async fn answer_elsewhere(&self, call: &Call) -> Option<Response<Bytes>> {
+        let region = self
+            .0
+            .region(call)
+            .ok()
+            .filter(|region| region.client.endpoints.forwards(NAME))?;
+        let (operation, members) = Stacks::decode(call).ok()?;
+        let parsed = Parsed::new(call, Op::parse(&operation)?, members).ok()?;
+        if self
+            .0
+            .read(&parsed)
+            .await
+            .ok()?
+            .find_stack()
+            .ok()?
+            .is_some()
+        {
+            return None;
+        }
+        let (probe, input) = match parsed.input.stack_name.text() {
+            Some(name) => ("DescribeStacks", json!({ "StackName": name })),
+            None => (
+                "DescribeChangeSet",
+                json!({ "ChangeSetName": parsed.input.change_set_name.text()? }),
+            ),
+        };
+        region
+            .client
+            .routed(Route::Forwarded)
+            .call(NAME, probe, &input)
+            .await
+            .ok()?;
+        let answer = region
+            .client
+            .endpoints
+            .send(&Actor::of(call, NAME), Route::Forwarded, NAME, call.clone())
+            .await;
+        Some(answer.unwrap_or_else(|error| self.refuse(&call.request_id, &error)))
+    }
+}
+
+impl Service for CloudFormationService {
+    fn signing_name(&self) -> &'static str {
+        NAME
+    }
+
+    /// The other side would call our stacks nonexistent, so it gets no call that names one.
+    fn side(&self, call: &Call) -> Side {
+        let Ok(region) = self.0.region(call) else {
+            return Side::There;
+        };
+        let name = Stacks::decode(call)
+            .ok()
+            .and_then(|(_, members)| members.get("StackName").map(text));
+        if name.is_some_and(|name| matches!(region.find(&name), Ok(Some(_)))) {
+            Side::Here
+        } else {
+            self.0.side(call)
+        }
+    }
+
+    fn operation(&self, call: &Call) -> Option<Operation> {
+        self.0.operation(call)
+    }
+
+    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+        self.0.needs(call, depth)
+    }
+
+    fn call(&self, call: Call) -> Answer<'_> {
+        Box::pin(async move {
+            match self.answer_elsewhere(&call).await {
+                Some(answer) => answer,
+                None => self.0.call(call).await,
+            }
+        })
+    }
+
+    fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
+        self.0.refuse(request_id, error)
+    }
+}

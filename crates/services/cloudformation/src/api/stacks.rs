@@ -1,0 +1,254 @@
+//! The calls that begin an operation of a stack.
+
+use quorate_base::UnixMillis;
+use quorate_control::Txn;
+use quorate_sdk::{Actor, new_uuid};
+use quorate_wire::frame::{Refusal, Reply, require};
+use quorate_wire::model::Operations;
+use serde_json::json;
+
+use super::model::Op;
+use super::request::Request;
+use crate::model::{ChangeSet, Definition, OnFailure, Operation, Stack, Status};
+
+fn shown(stack: &Stack) -> Reply {
+    Ok(json!({ "StackId": stack.arn }))
+}
+
+fn require_root(stack: &Stack) -> Result<(), Refusal> {
+    require(stack.ancestors.is_empty(), || {
+        format!("{} is a nested stack. Change its root stack.", stack.name)
+    })
+}
+
+pub(super) fn require_updatable(stack: &Stack) -> Result<(), Refusal> {
+    require_root(stack)?;
+    require(
+        matches!(
+            stack.status,
+            Status::CreateComplete
+                | Status::UpdateComplete
+                | Status::UpdateRollbackComplete
+                | Status::CreateFailed
+                | Status::UpdateFailed
+        ),
+        || {
+            format!(
+                "Stack:{} is in {} state and can not be updated.",
+                stack.arn, stack.status
+            )
+        },
+    )
+}
+
+impl Request<'_> {
+    pub(super) fn is_repeated(&self, stack: &Stack) -> bool {
+        stack.operation.token.is_some()
+            && stack.operation.token == self.input.client_request_token.cloned()
+    }
+
+    pub(super) fn operation(&self, stack: &Stack) -> Result<Operation, Refusal> {
+        let input = self.input;
+        Ok(Operation {
+            id: new_uuid(),
+            actor: Actor {
+                role: input.role_arn.non_empty().map(str::to_owned).or(stack
+                    .operation
+                    .actor
+                    .role
+                    .clone()),
+                ..self.client.actor.clone()
+            },
+            token: input.client_request_token.cloned(),
+            change_set: None,
+            on_failure: if input.disable_rollback.is_true() {
+                OnFailure::DoNothing
+            } else {
+                input.on_failure.parse()?.unwrap_or_default()
+            },
+            deadline: input
+                .timeout_in_minutes
+                .within(1..=1_000_000)?
+                .map(|minutes| UnixMillis(UnixMillis::now().0 + minutes * 60_000)),
+            passed_over: input
+                .retain_resources
+                .items()
+                .iter()
+                .chain(input.resources_to_skip.items())
+                .cloned()
+                .collect(),
+            is_forced: input.deletion_mode.text() == Some("FORCE_DELETE_STACK"),
+            retains_except_on_create: input.retain_except_on_create.is_true(),
+        })
+    }
+
+    pub(super) async fn begin(
+        &self,
+        mut stack: Stack,
+        operation: Operation,
+        status: Status,
+        mut txn: Txn,
+    ) -> Reply {
+        if status == Status::UpdateInProgress {
+            // The rollback would also remove what the failed operation has created.
+            let has_failed = matches!(stack.status, Status::CreateFailed | Status::UpdateFailed);
+            require(
+                !has_failed || operation.on_failure == OnFailure::DoNothing,
+                || {
+                    format!(
+                        "This stack is in {} state. Update it with DisableRollback, or use RollbackStack.",
+                        stack.status
+                    )
+                },
+            )?;
+            stack.updated_at = Some(UnixMillis::now());
+        }
+        let view = self.region.view();
+        for outdated in stack
+            .records::<ChangeSet>(view)?
+            .iter()
+            .filter(|set| Some(&set.record.arn) != operation.change_set.as_ref())
+        {
+            txn = txn.remove(outdated);
+        }
+        stack.operation = operation;
+        self.region
+            .catalog
+            .commit(stack.enter(status, Some("User Initiated".into()), view, txn))
+            .await?;
+        shown(&stack)
+    }
+
+    async fn deploy(
+        &self,
+        mut stack: Stack,
+        definition: &Definition,
+        status: Status,
+        txn: Txn,
+    ) -> Reply {
+        stack.definition = stack.new_record_id();
+        let txn = txn.put(&stack.definition, definition);
+        let operation = self.operation(&stack)?;
+        self.begin(stack, operation, status, txn).await
+    }
+
+    pub(super) async fn create_stack(&self) -> Reply {
+        match self.find_stack()? {
+            Some(stored) if self.is_repeated(&stored.record) => shown(&stored.record),
+            Some(stored) => Err(Refusal::Conflict(format!(
+                "Stack [{}] already exists",
+                stored.record.name
+            ))),
+            None => {
+                let (mut stack, txn) = self
+                    .region
+                    .new_stack(self.input.stack_name.required_text()?)?;
+                stack.is_protected = self.input.enable_termination_protection.is_true();
+                let definition = self.definition(&stack).await?;
+                self.deploy(stack, &definition, Status::CreateInProgress, txn)
+                    .await
+            }
+        }
+    }
+
+    pub(super) async fn update_stack(&self) -> Reply {
+        let stored = self.stack()?;
+        let stack = &stored.record;
+        if self.is_repeated(stack) {
+            return shown(stack);
+        }
+        require_updatable(stack)?;
+        let definition = self.definition(stack).await?;
+        require(self.changes(stack, &definition)?.is_some(), || {
+            "No updates are to be performed.".into()
+        })?;
+        self.deploy(
+            stack.clone(),
+            &definition,
+            Status::UpdateInProgress,
+            Txn::new().require(&stored),
+        )
+        .await
+    }
+
+    pub(super) async fn delete_stack(&self) -> Reply {
+        let Some(stored) = self.find_stack()?.filter(|it| {
+            !matches!(
+                it.record.status,
+                Status::DeleteInProgress | Status::DeleteComplete
+            )
+        }) else {
+            return Ok(json!({}));
+        };
+        let stack = &stored.record;
+        require_root(stack)?;
+        require(!stack.is_protected, || {
+            format!(
+                "Stack [{}] cannot be deleted while TerminationProtection is enabled",
+                stack.name
+            )
+        })?;
+        require(
+            !stack.status.is_running() || stack.stable_definition.is_none(),
+            || {
+                format!(
+                    "Stack [{}] cannot be deleted while in status {}",
+                    stack.name, stack.status
+                )
+            },
+        )?;
+        self.region.check_exports(stack, &[])?;
+        self.begin(
+            stack.clone(),
+            self.operation(stack)?,
+            Status::DeleteInProgress,
+            Txn::new().require(&stored),
+        )
+        .await
+    }
+
+    pub(super) async fn roll_back(&self, operation: Op) -> Reply {
+        let stored = self.stack()?;
+        let stack = &stored.record;
+        require_root(stack)?;
+        let status = match (operation, stack.status, &stack.stable_definition) {
+            _ if self.is_repeated(stack) => return shown(stack),
+            (Op::RollbackStack, Status::CreateFailed | Status::UpdateFailed, None) => {
+                Status::RollbackInProgress
+            }
+            (Op::RollbackStack, Status::UpdateFailed, Some(_))
+            | (Op::CancelUpdateStack, Status::UpdateInProgress, Some(_))
+            | (Op::ContinueUpdateRollback, Status::UpdateRollbackFailed, Some(_)) => {
+                Status::UpdateRollbackInProgress
+            }
+            (_, status, _) => {
+                return Err(Refusal::Invalid(format!(
+                    "{} cannot be called in the status {status}.",
+                    operation.name()
+                )));
+            }
+        };
+        self.begin(
+            stack.clone(),
+            self.operation(stack)?,
+            status,
+            Txn::new().require(&stored),
+        )
+        .await
+    }
+
+    pub(super) async fn protect(&self) -> Reply {
+        let mut stored = self.stack()?;
+        require_root(&stored.record)?;
+        require(
+            !matches!(
+                stored.record.status,
+                Status::DeleteInProgress | Status::DeleteComplete
+            ),
+            || "The stack is being deleted, or was.".into(),
+        )?;
+        stored.record.is_protected = *self.input.enable_termination_protection.required()?;
+        self.region.catalog.commit(Txn::new().hold(&stored)).await?;
+        shown(&stored.record)
+    }
+}

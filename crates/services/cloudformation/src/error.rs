@@ -1,0 +1,41 @@
+//! Why the work on a stack stops.
+
+use quorate_control::CatalogError;
+use quorate_sdk::ApiError;
+use quorate_templates::TemplateError;
+use quorate_wire::frame::Refusal;
+
+pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    /// The job starts again from its records.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error(transparent)]
+    Template(#[from] TemplateError),
+}
+
+pub(crate) fn failed(why: impl ToString) -> Failure {
+    TemplateError(why.to_string()).into()
+}
+
+impl Failure {
+    /// The reason for the user, unless this is only an interruption.
+    pub(crate) fn reason(self) -> Result<String, CatalogError> {
+        match self {
+            Failure::Catalog(error) => Err(error),
+            other => Ok(other.to_string()),
+        }
+    }
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Refusal {
+        failure
+            .reason()
+            .map_or_else(Refusal::from, Refusal::Invalid)
+    }
+}

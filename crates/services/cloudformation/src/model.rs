@@ -1,0 +1,285 @@
+//! The records of stacks. A stack's id is a UUID, and the ids of its other records begin with that and a slash.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Record, Stored, Txn, View};
+use quorate_sdk::Actor;
+use quorate_templates::types::{Identity, Step};
+use quorate_templates::{Change, Deployed, Output, REF};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+pub(crate) const STACK_TYPE: &str = "AWS::CloudFormation::Stack";
+
+/// Of a stack or a resource. `CreateSkipped` is not AWS's.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub(crate) enum Status {
+    #[default]
+    ReviewInProgress,
+    CreateInProgress,
+    CreateComplete,
+    CreateFailed,
+    CreateSkipped,
+    RollbackInProgress,
+    RollbackComplete,
+    RollbackFailed,
+    UpdateInProgress,
+    UpdateCompleteCleanupInProgress,
+    UpdateComplete,
+    UpdateFailed,
+    UpdateRollbackInProgress,
+    UpdateRollbackCompleteCleanupInProgress,
+    UpdateRollbackComplete,
+    UpdateRollbackFailed,
+    DeleteInProgress,
+    DeleteComplete,
+    DeleteFailed,
+    DeleteSkipped,
+}
+
+impl Status {
+    pub(crate) fn is_cleanup(self) -> bool {
+        matches!(
+            self,
+            Status::UpdateCompleteCleanupInProgress
+                | Status::UpdateRollbackCompleteCleanupInProgress
+        )
+    }
+
+    pub(crate) fn is_running(self) -> bool {
+        self.is_cleanup()
+            || matches!(
+                self,
+                Status::CreateInProgress
+                    | Status::RollbackInProgress
+                    | Status::UpdateInProgress
+                    | Status::UpdateRollbackInProgress
+                    | Status::DeleteInProgress
+            )
+    }
+}
+
+impl std::fmt::Display for Status {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(json!(self).as_str().unwrap_or_default())
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub(crate) enum OnFailure {
+    #[default]
+    Rollback,
+    DoNothing,
+    Delete,
+}
+
+/// The last creation, update or deletion.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Operation {
+    pub(crate) id: String,
+    pub(crate) actor: Actor,
+    pub(crate) token: Option<String>,
+    pub(crate) change_set: Option<String>,
+    pub(crate) on_failure: OnFailure,
+    pub(crate) deadline: Option<UnixMillis>,
+    /// Logical ids that a deletion retains, or that a rollback passes over.
+    pub(crate) passed_over: BTreeSet<String>,
+    /// Whether a deletion leaves behind what it cannot delete.
+    pub(crate) is_forced: bool,
+    pub(crate) retains_except_on_create: bool,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Stack {
+    pub(crate) name: String,
+    pub(crate) arn: String,
+    /// The ARNs of the stacks that it is nested in, the root first.
+    pub(crate) ancestors: Vec<String>,
+    pub(crate) status: Status,
+    pub(crate) reason: Option<String>,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) updated_at: Option<UnixMillis>,
+    pub(crate) deleted_at: Option<UnixMillis>,
+    pub(crate) is_protected: bool,
+    pub(crate) operation: Operation,
+    /// The id of the definition that it has or is getting.
+    pub(crate) definition: String,
+    /// The one that a rollback returns to.
+    pub(crate) stable_definition: Option<String>,
+    pub(crate) outputs: Vec<Output>,
+    pub(crate) imports: BTreeSet<String>,
+}
+
+impl Stack {
+    pub(crate) fn id(&self) -> &str {
+        self.arn.rsplit('/').next().unwrap_or_default()
+    }
+
+    pub(crate) fn exports(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.outputs
+            .iter()
+            .filter_map(|output| Some((output.export.as_ref()?, &output.value)))
+    }
+
+    pub(crate) fn new_record_id(&self) -> String {
+        format!("{}/{}", self.id(), quorate_sdk::new_uuid())
+    }
+
+    /// Its records of one kind.
+    pub(crate) fn records<R: Record>(&self, view: &View) -> Result<Vec<Stored<R>>, CatalogError> {
+        Ok(view.table::<R>()?.with_prefix(self.id()).cloned().collect())
+    }
+
+    /// Sets the status, and adds the stack and the event to a transaction. The caller adds the condition.
+    pub(crate) fn enter(
+        &mut self,
+        status: Status,
+        reason: Option<String>,
+        view: &View,
+        txn: Txn,
+    ) -> Txn {
+        self.status = status;
+        self.reason.clone_from(&reason);
+        if status == Status::UpdateRollbackInProgress
+            && let Some(stable) = &self.stable_definition
+        {
+            self.definition.clone_from(stable);
+        }
+        let event = Event {
+            logical_id: self.name.clone(),
+            physical_id: self.arn.clone(),
+            kind: STACK_TYPE.into(),
+            status,
+            reason,
+            at: UnixMillis::now(),
+            token: None,
+        };
+        self.with_event(event, view, txn.put(self.id(), self))
+    }
+
+    /// A stack's transactions follow each other, so the view's revision orders its events.
+    pub(crate) fn with_event(&self, event: Event, view: &View, txn: Txn) -> Txn {
+        txn.put(
+            &format!("{}/{:020}", self.id(), view.revision().0),
+            &Event {
+                token: self.operation.token.clone(),
+                ..event
+            },
+        )
+    }
+}
+
+/// Claims the name of a stack that is not deleted. Id in the catalog: that name.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct StackName {
+    pub(crate) stack: String,
+}
+
+/// A template with its parameters. It never changes.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Definition {
+    pub(crate) body: String,
+    /// After transforms.
+    pub(crate) document: Value,
+    pub(crate) parameters: BTreeMap<String, String>,
+    /// The values of the parameters that name one of SSM.
+    pub(crate) resolved: BTreeMap<String, String>,
+    pub(crate) tags: BTreeMap<String, String>,
+    pub(crate) capabilities: Vec<String>,
+}
+
+/// One physical resource. During a replacement, a logical id has two.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Resource {
+    pub(crate) id: String,
+    pub(crate) logical_id: String,
+    pub(crate) deployed: Deployed,
+    pub(crate) identity: Identity,
+    pub(crate) status: Status,
+    pub(crate) reason: Option<String>,
+    pub(crate) changed_at: UnixMillis,
+    /// The definition that it last took part in. Cleanup removes those of any other.
+    pub(crate) definition: String,
+    /// Whether it was part of the stack before the present operation.
+    pub(crate) is_stable: bool,
+    /// The ids of the records that it must be deleted before.
+    pub(crate) depends_on: BTreeSet<String>,
+    /// Null until the stack has created it.
+    pub(crate) applied: Value,
+    pub(crate) wanted: Value,
+    /// A step whose outcome is not known.
+    pub(crate) sent: Option<Step>,
+}
+
+impl Resource {
+    pub(crate) fn physical_id(&self) -> &str {
+        self.deployed
+            .attributes
+            .get(REF)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    }
+
+    /// Twelve random hexadecimal digits, for generated names.
+    pub(crate) fn suffix(&self) -> &str {
+        self.id.rsplit('-').next().unwrap_or_default()
+    }
+
+    pub(crate) fn event(&self) -> Event {
+        Event {
+            logical_id: self.logical_id.clone(),
+            physical_id: self.physical_id().to_owned(),
+            kind: self.deployed.kind.clone(),
+            status: self.status,
+            reason: self.reason.clone(),
+            at: self.changed_at,
+            token: None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Event {
+    pub(crate) logical_id: String,
+    pub(crate) physical_id: String,
+    pub(crate) kind: String,
+    pub(crate) status: Status,
+    pub(crate) reason: Option<String>,
+    pub(crate) at: UnixMillis,
+    pub(crate) token: Option<String>,
+}
+
+/// It has the id of its definition. Any operation of its stack removes it, but for its own execution.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ChangeSet {
+    pub(crate) name: String,
+    pub(crate) arn: String,
+    pub(crate) description: Option<String>,
+    pub(crate) token: Option<String>,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) role: Option<String>,
+    pub(crate) on_failure: Option<OnFailure>,
+    /// None if nothing would change.
+    pub(crate) changes: Option<Vec<Change>>,
+}
+
+macro_rules! records {
+    ($($record:ty = $table:literal),*) => {
+        $(impl Record for $record {
+            const TABLE: &'static str = concat!("cloudformation/", $table);
+            const VERSION: u32 = 1;
+        })*
+    };
+}
+
+records!(
+    Stack = "stack",
+    StackName = "name",
+    Definition = "definition",
+    Resource = "resource",
+    Event = "event",
+    ChangeSet = "change-set"
+);

@@ -1,0 +1,173 @@
+//! One region's stacks, and the rules between them.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
+use quorate_sdk::{Client, new_uuid};
+use quorate_templates::{Environment, Output, Template};
+
+use crate::error::{Result, failed};
+use crate::model::{Definition, Resource, Stack, StackName, Status};
+
+const STACKS_MAX: usize = 2_000;
+
+/// The service's handle on one region.
+pub struct StackRegion {
+    /// Its catalog.
+    pub catalog: Catalog,
+    /// Its APIs.
+    pub client: Client,
+    /// The setting `skip_other_types`.
+    pub skips_other_types: bool,
+    /// Interpreters that may have SAM's translator, the best first.
+    pub pythons: Vec<PathBuf>,
+}
+
+impl StackRegion {
+    pub(crate) fn view(&self) -> &View {
+        self.catalog.view()
+    }
+
+    /// By name or ARN. Only its ARN finds a deleted stack.
+    pub(crate) fn find(&self, name: &str) -> Result<Option<Stored<Stack>>, CatalogError> {
+        if let Some((_, id)) = name.rsplit_once('/') {
+            return Ok(self
+                .view()
+                .read::<Stack>(id)?
+                .filter(|stack| stack.record.arn == name));
+        }
+        self.view()
+            .read::<StackName>(name)?
+            .map_or(Ok(None), |claim| self.view().read(&claim.record.stack))
+    }
+
+    /// A stack, and the transaction that claims its name.
+    pub(crate) fn new_stack(&self, name: &str) -> Result<(Stack, Txn)> {
+        if name.len() > 128
+            || !name.starts_with(|c: char| c.is_ascii_alphabetic())
+            || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        {
+            return Err(failed(
+                "StackName must match [a-zA-Z][-a-zA-Z0-9]*, with at most 128 characters.",
+            ));
+        }
+        if self.view().table::<StackName>()?.iter().len() >= STACKS_MAX {
+            return Err(failed(format!("A region has at most {STACKS_MAX} stacks.")));
+        }
+        let id = new_uuid();
+        let stack = Stack {
+            name: name.to_owned(),
+            arn: self
+                .client
+                .arn("cloudformation", format!("stack/{name}/{id}")),
+            created_at: UnixMillis::now(),
+            ..Stack::default()
+        };
+        Ok((stack, Txn::new().insert(name, &StackName { stack: id })))
+    }
+
+    /// An empty one for a stack that is under review or deleted.
+    pub(crate) fn definition(&self, id: &str) -> Result<Arc<Stored<Definition>>, CatalogError> {
+        let empty = || {
+            Arc::new(Stored {
+                id: id.to_owned(),
+                revision: Default::default(),
+                record: Definition::default(),
+            })
+        };
+        Ok(self.view().table()?.shared(id).unwrap_or_else(empty))
+    }
+
+    /// By logical id. Of a replaced resource and its successor, a rollback takes the former.
+    pub(crate) fn resources(
+        &self,
+        stack: &Stack,
+    ) -> Result<BTreeMap<String, Resource>, CatalogError> {
+        let mut all = stack.records::<Resource>(self.view())?;
+        all.sort_by_key(|it| {
+            (
+                it.record.definition == stack.definition,
+                it.record.is_stable == (stack.status == Status::UpdateRollbackInProgress),
+                it.revision,
+            )
+        });
+        Ok(all
+            .into_iter()
+            .map(|it| (it.record.logical_id.clone(), it.record))
+            .collect())
+    }
+
+    pub(crate) fn environment(
+        &self,
+        stack: &Stack,
+        definition: &Definition,
+    ) -> Result<Environment, CatalogError> {
+        let mut parameters = definition.parameters.clone();
+        parameters.extend(definition.resolved.clone());
+        let pseudo = [
+            ("AWS::AccountId", self.client.account.as_str()),
+            ("AWS::Region", self.client.region.as_str()),
+            ("AWS::StackId", &stack.arn),
+            ("AWS::StackName", &stack.name),
+        ];
+        parameters.extend(pseudo.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let stacks = self.view().table::<Stack>()?;
+        let others = stacks.iter().filter(|other| {
+            other.record.arn != stack.arn && other.record.status != Status::DeleteInProgress
+        });
+        Ok(Environment {
+            parameters,
+            exports: others
+                .flat_map(|other| other.record.exports())
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect(),
+        })
+    }
+
+    pub(crate) fn template<'d>(
+        &self,
+        stack: &Stack,
+        definition: &'d Definition,
+    ) -> Result<Template<'d>> {
+        Ok(Template::new(
+            &definition.document,
+            self.environment(stack, definition)?,
+        )?)
+    }
+
+    /// Whether a stack may have these outputs in place of its present ones.
+    pub(crate) fn check_exports(&self, stack: &Stack, outputs: &[Output]) -> Result<()> {
+        let exported = |name: &String| {
+            outputs
+                .iter()
+                .find(|output| output.export.as_ref() == Some(name))
+                .map(|output| &output.value)
+        };
+        for other in self
+            .view()
+            .table::<Stack>()?
+            .iter()
+            .map(|other| &other.record)
+            .filter(|other| other.arn != stack.arn)
+        {
+            if let Some((name, _)) = other.exports().find(|(name, _)| exported(name).is_some()) {
+                return Err(failed(format!(
+                    "Export with name {name} is already exported by stack {}.",
+                    other.name
+                )));
+            }
+            if let Some((name, _)) = stack.exports().find(|(name, value)| {
+                other.imports.contains(*name) && exported(name) != Some(value)
+            }) {
+                return Err(failed(format!(
+                    "Export {name} cannot be updated or deleted as it is in use by {}.",
+                    other.name
+                )));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,191 @@
+//! Resources of other services. Each is a stack of its own at the forwarded endpoint, whose outputs are its attributes.
+
+use std::time::{Duration, Instant};
+
+use quorate_sdk::{Client, Route};
+use quorate_templates::{Declared, REF};
+use quorate_wire::client::{at, text};
+use serde_json::{Value, json};
+
+use super::job::Job;
+use crate::error::{Result, failed};
+use crate::model::Resource;
+use crate::references::resolve;
+
+const READY_WITHIN: Duration = Duration::from_secs(900);
+/// The logical id there. Generated names contain it, so it is short.
+const ID: &str = "R";
+
+impl Job<'_> {
+    /// A stack's role has permissions for resources, and seldom for CloudFormation.
+    fn other_side(&self) -> Client {
+        let mut client = self.client.routed(Route::Forwarded);
+        client.actor.role = None;
+        client
+    }
+
+    async fn ask(&self, operation: &str, resource: &Resource) -> Result<Option<Value>> {
+        self.read(
+            &self.other_side(),
+            "cloudformation",
+            operation,
+            &json!({ "StackName": resource.identity.name }),
+        )
+        .await
+    }
+
+    /// Its stack, once that is not in progress.
+    async fn settled(&self, resource: &Resource) -> Result<Option<Value>> {
+        let since = Instant::now();
+        while let Some(answer) = self.ask("DescribeStacks", resource).await?
+            && let Some(stack) = at(&answer, "Stacks.member").pop()
+        {
+            match text(stack, "StackStatus").as_str() {
+                "DELETE_COMPLETE" => break,
+                status if status.ends_with("IN_PROGRESS") => {
+                    self.pause(since, READY_WITHIN).await?
+                }
+                _ => return Ok(Some(stack.clone())),
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) async fn apply_forwarded(
+        &self,
+        declared: &Declared,
+        resource: &mut Resource,
+    ) -> Result<()> {
+        let kind = &declared.kind;
+        // An emulator that cannot run the function waits for its answer for ever.
+        if self.region.skips_other_types
+            && resource.applied.is_null()
+            && resource.deployed.properties.get("ServiceToken").is_some()
+        {
+            return Err(failed(
+                "Custom resources are not run with `skip_other_types`.",
+            ));
+        }
+        let input = json!({
+            "StackName": resource.identity.name,
+            "TemplateBody": resolve(&self.client, &template(declared, resource)).await?.to_string(),
+            "Capabilities": ["CAPABILITY_NAMED_IAM"],
+        });
+        let exists = resource.identity.id.is_some() && self.settled(resource).await?.is_some();
+        resource.identity.id = Some(resource.identity.name.clone());
+        self.save(resource).await?;
+        let answer = self
+            .other_side()
+            .call(
+                "cloudformation",
+                if exists { "UpdateStack" } else { "CreateStack" },
+                &input,
+            )
+            .await;
+        let is_unchanged = exists
+            && answer.as_ref().is_err_and(|error| {
+                ["No updates", "already exists"]
+                    .iter()
+                    .any(|words| error.message.contains(words))
+            });
+        if let Err(error) = answer
+            && !is_unchanged
+        {
+            return Err(failed(format!(
+                "The forwarded endpoint failed on {kind}: {error}"
+            )));
+        }
+        let stack = self.settled(resource).await?.unwrap_or_default();
+        let status = text(&stack, "StackStatus");
+        let is_complete = ["CREATE_COMPLETE", "UPDATE_COMPLETE"].contains(&status.as_str())
+            || (is_unchanged && status == "UPDATE_ROLLBACK_COMPLETE");
+        if !is_complete {
+            return Err(failed(format!(
+                "The forwarded endpoint failed on {kind}: its stack {} is {status}. {}",
+                resource.identity.name,
+                text(&stack, "StackStatusReason")
+            )));
+        }
+        // Emulators pass over a type that they lack, and report success.
+        let listed = self
+            .ask("DescribeStackResources", resource)
+            .await?
+            .unwrap_or_default();
+        if text(&listed, "StackResources.LogicalResourceId") != ID
+            || text(&listed, "StackResources.PhysicalResourceId") == "unknown"
+        {
+            return Err(failed(format!(
+                "The forwarded endpoint does not offer the type {kind}. The setting `skip_other_types` leaves it out."
+            )));
+        }
+        resource.applied = json!({});
+        read_attributes(&stack, declared, resource)
+    }
+
+    pub(super) async fn delete_forwarded(&self, resource: &Resource) -> Result<()> {
+        self.ask("DeleteStack", resource).await?;
+        match self.settled(resource).await? {
+            Some(stack) => Err(failed(format!(
+                "The forwarded endpoint did not delete it. {}",
+                text(&stack, "StackStatusReason")
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+fn template(declared: &Declared, resource: &Resource) -> Value {
+    let mut properties = resource.deployed.properties.clone();
+    // moto would rename it at each update.
+    if declared.kind == "AWS::Lambda::Function" && properties["FunctionName"].is_null() {
+        properties["FunctionName"] = json!(resource.identity.name);
+    }
+    let outputs = declared
+        .attributes
+        .iter()
+        .enumerate()
+        .map(|(number, name)| {
+            // moto lacks this attribute, which has the same value.
+            let is_ref = name == REF
+                || (name == "Arn" && declared.kind == "AWS::StepFunctions::StateMachine");
+            let value = if is_ref {
+                json!({ REF: ID })
+            } else {
+                json!({ "Fn::GetAtt": [ID, name] })
+            };
+            (format!("A{number}"), json!({ "Value": value }))
+        });
+    let mut own = json!({ "Type": declared.kind, "Properties": properties, "UpdateReplacePolicy": declared.on_replace });
+    if declared.on_delete == quorate_templates::RemovalPolicy::Snapshot {
+        own["DeletionPolicy"] = json!(declared.on_delete);
+    }
+    json!({ "Resources": { ID: own }, "Outputs": Value::from_iter(outputs) })
+}
+
+fn read_attributes(stack: &Value, declared: &Declared, resource: &mut Resource) -> Result<()> {
+    let kind = &declared.kind;
+    let outputs = at(stack, "Outputs.member");
+    for (number, name) in declared.attributes.iter().enumerate() {
+        let value = outputs
+            .iter()
+            .find(|output| text(output, "OutputKey") == format!("A{number}"))
+            .map(|output| text(output, "OutputValue"));
+        // For a value that it lacks, moto prints the expression or a Python object.
+        let own_name = resource.deployed.properties["Name"]
+            .as_str()
+            .unwrap_or(&resource.identity.name);
+        let value = value
+            .filter(|value| !value.contains("Fn::GetAtt") && !value.starts_with("<moto."))
+            .or((name == REF).then(|| own_name.to_owned()));
+        let value = value.ok_or_else(|| {
+            failed(format!(
+                "The forwarded endpoint has no attribute {name} for {kind}."
+            ))
+        })?;
+        resource
+            .deployed
+            .attributes
+            .insert(name.clone(), value.into());
+    }
+    Ok(())
+}

@@ -1,0 +1,169 @@
+//! One stack at work. Every write requires the stack's revision, so a cancellation or another gateway ends the job.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Stored, Txn, View};
+use quorate_sdk::{Client, Jobs};
+use serde_json::Value;
+
+use crate::error::{Result, failed};
+use crate::model::{Resource, Stack, Status};
+use crate::region::StackRegion;
+
+/// How long a call is repeated while its API is unavailable.
+pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);
+
+impl Jobs for StackRegion {
+    const NAME: &'static str = "stacks";
+    /// The ids of the stack and of its operation.
+    type Key = (String, String);
+
+    fn wanted(&self, view: &View) -> Result<BTreeSet<Self::Key>, CatalogError> {
+        let running =
+            view.select(|stack: &Stack| stack.status.is_running() && stack.ancestors.is_empty())?;
+        Ok(running
+            .into_iter()
+            .map(|stack| (stack.id, stack.record.operation.id))
+            .collect())
+    }
+
+    async fn run(&self, (id, operation): &Self::Key) -> Result<(), CatalogError> {
+        let Some(stored) = self
+            .catalog
+            .read::<Stack>(id)
+            .await?
+            .filter(|stack| stack.record.operation.id == *operation)
+        else {
+            return Ok(());
+        };
+        let mut job = Job::new(self, stored);
+        // Fences an earlier job of this stack.
+        job.stored.revision = self.catalog.commit(Txn::new().hold(&job.stored)).await?;
+        job.run_until(|_| false).await
+    }
+}
+
+pub(super) struct Job<'a> {
+    pub(super) region: &'a StackRegion,
+    pub(super) stored: Stored<Stack>,
+    pub(super) client: Client,
+}
+
+impl<'a> Job<'a> {
+    pub(super) fn new(region: &'a StackRegion, stored: Stored<Stack>) -> Job<'a> {
+        Job {
+            region,
+            client: region
+                .client
+                .acting_as(stored.record.operation.actor.clone()),
+            stored,
+        }
+    }
+
+    pub(super) fn stack(&self) -> &Stack {
+        &self.stored.record
+    }
+
+    pub(super) async fn commit(&self, txn: Txn) -> Result<(), CatalogError> {
+        self.region
+            .catalog
+            .commit(txn.require(&self.stored))
+            .await
+            .map(drop)
+    }
+
+    /// Writes the stack in a new status, together with `txn`.
+    pub(super) async fn enter(
+        &mut self,
+        status: Status,
+        reason: Option<String>,
+        txn: Txn,
+    ) -> Result<(), CatalogError> {
+        let txn = txn.require(&self.stored);
+        let txn = self
+            .stored
+            .record
+            .enter(status, reason, self.region.view(), txn);
+        self.stored.revision = self.region.catalog.commit(txn).await?;
+        Ok(())
+    }
+
+    pub(super) async fn save(&self, resource: &Resource) -> Result<(), CatalogError> {
+        self.commit(Txn::new().put(&resource.id, resource)).await
+    }
+
+    /// Writes a resource with an event. The end of its deletion removes its record.
+    pub(super) async fn report(
+        &self,
+        resource: &mut Resource,
+        status: Status,
+        reason: Option<String>,
+    ) -> Result<(), CatalogError> {
+        resource.status = status;
+        resource.reason = reason;
+        resource.changed_at = UnixMillis::now();
+        let txn = match status {
+            Status::DeleteComplete | Status::DeleteSkipped => {
+                Txn::new().discard::<Resource>(&resource.id)
+            }
+            _ => Txn::new().put(&resource.id, resource),
+        };
+        self.commit(
+            self.stack()
+                .with_event(resource.event(), self.region.view(), txn),
+        )
+        .await
+    }
+
+    pub(super) fn check_deadline(&self) -> Result<()> {
+        if self.stack().status == Status::CreateInProgress
+            && self
+                .stack()
+                .operation
+                .deadline
+                .is_some_and(|deadline| deadline < UnixMillis::now())
+        {
+            return Err(failed(
+                "Stack creation time exceeded the specified timeout.",
+            ));
+        }
+        Ok(())
+    }
+
+    /// The pause between polls, which grows with the time since the first.
+    pub(super) async fn pause(&self, since: Instant, within: Duration) -> Result<()> {
+        if since.elapsed() > within {
+            return Err(failed(format!(
+                "The resource did not stabilize within {} s.",
+                within.as_secs()
+            )));
+        }
+        tokio::time::sleep(
+            (since.elapsed() / 8).clamp(Duration::from_millis(20), Duration::from_secs(2)),
+        )
+        .await;
+        self.check_deadline()
+    }
+
+    /// A call that is safe to repeat. None if its resource does not exist.
+    pub(super) async fn read(
+        &self,
+        client: &Client,
+        api: &str,
+        operation: &str,
+        input: &Value,
+    ) -> Result<Option<Value>> {
+        let since = Instant::now();
+        loop {
+            match client.call(api, operation, input).await {
+                Err(error) if error.is_not_found() => return Ok(None),
+                Err(error) if error.is_transient() && since.elapsed() < OUTAGE_MAX => {
+                    self.pause(since, Duration::MAX).await?
+                }
+                answer => return Ok(Some(answer?)),
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! A stack's way from one status to the next.
+
+use quorate_base::{Boxed, UnixMillis};
+use quorate_control::{CatalogError, Record, Stored, Txn};
+
+use super::job::Job;
+use crate::model::{ChangeSet, Definition, Event, OnFailure, Resource, Stack, StackName, Status};
+
+const EVENTS_MAX: usize = 5_000;
+const DELETED_STACKS_MAX: usize = 50;
+
+fn discard<R: Record>(txn: Txn, records: impl IntoIterator<Item = Stored<R>>) -> Txn {
+    records
+        .into_iter()
+        .fold(txn, |txn, record| txn.discard::<R>(&record.id))
+}
+
+impl Job<'_> {
+    /// Boxed, because nested stacks recurse.
+    pub(super) fn run_until(
+        &mut self,
+        stops: fn(Status) -> bool,
+    ) -> Boxed<'_, Result<(), CatalogError>> {
+        Box::pin(async move {
+            while self.stack().status.is_running() && !stops(self.stack().status) {
+                self.phase().await?;
+            }
+            Ok(())
+        })
+    }
+
+    async fn phase(&mut self) -> Result<(), CatalogError> {
+        use Status::*;
+        let status = self.stack().status;
+        let outcome = match status {
+            CreateInProgress | UpdateInProgress | UpdateRollbackInProgress => {
+                Box::pin(self.converge()).await
+            }
+            RollbackInProgress | DeleteInProgress => Box::pin(self.remove_all()).await,
+            _ => Box::pin(self.clean_up()).await,
+        };
+        let reason = outcome.err().map(|failure| failure.reason()).transpose()?;
+        let next = match (
+            status,
+            reason.as_ref().map(|_| self.stack().operation.on_failure),
+        ) {
+            (CreateInProgress, None) => CreateComplete,
+            (CreateInProgress, Some(OnFailure::Rollback)) => RollbackInProgress,
+            (CreateInProgress, Some(OnFailure::DoNothing)) => CreateFailed,
+            (CreateInProgress, Some(OnFailure::Delete)) => DeleteInProgress,
+            (RollbackInProgress, None) => RollbackComplete,
+            (RollbackInProgress, Some(_)) => RollbackFailed,
+            (UpdateInProgress, None) => UpdateCompleteCleanupInProgress,
+            (UpdateInProgress, Some(OnFailure::DoNothing)) => UpdateFailed,
+            (UpdateInProgress, Some(_)) => UpdateRollbackInProgress,
+            (UpdateCompleteCleanupInProgress, _) => UpdateComplete,
+            (UpdateRollbackInProgress, None) => UpdateRollbackCompleteCleanupInProgress,
+            (UpdateRollbackInProgress, Some(_)) => UpdateRollbackFailed,
+            (UpdateRollbackCompleteCleanupInProgress, _) => UpdateRollbackComplete,
+            (_, None) => DeleteComplete,
+            (_, Some(_)) => DeleteFailed,
+        };
+        let reason = match next {
+            // The cause of a rollback stays in view.
+            RollbackComplete | UpdateRollbackCompleteCleanupInProgress | UpdateRollbackComplete => {
+                reason.or(self.stack().reason.clone())
+            }
+            CreateComplete | UpdateComplete => reason.or(self.skipped()?),
+            _ => reason,
+        };
+        let txn = match next {
+            CreateComplete | UpdateComplete | UpdateRollbackComplete => self.stabilize()?,
+            DeleteComplete => self.forget()?,
+            _ => Txn::new(),
+        };
+        self.enter(next, reason, txn).await
+    }
+
+    fn skipped(&self) -> Result<Option<String>, CatalogError> {
+        let all = self.region.resources(self.stack())?.into_values();
+        let ids = Vec::from_iter(
+            all.filter(|resource| resource.reason.is_some())
+                .map(|resource| resource.logical_id),
+        );
+        Ok((!ids.is_empty())
+            .then(|| format!("Skipped, wholly or in part: {:.2000}", ids.join(", "))))
+    }
+
+    /// Makes the present state the one that a rollback returns to.
+    fn stabilize(&mut self) -> Result<Txn, CatalogError> {
+        let view = self.region.view();
+        let stack = &mut self.stored.record;
+        stack.stable_definition = Some(stack.definition.clone());
+        let new = stack
+            .records::<Resource>(view)?
+            .into_iter()
+            .filter(|it| !it.record.is_stable);
+        let txn = new.fold(Txn::new(), |txn, it| {
+            txn.put(
+                &it.id,
+                &Resource {
+                    is_stable: true,
+                    ..it.record
+                },
+            )
+        });
+        let txn = discard(
+            txn,
+            stack
+                .records::<Definition>(view)?
+                .into_iter()
+                .filter(|it| it.id != stack.definition),
+        );
+        Ok(discard(
+            txn,
+            stack
+                .records::<Event>(view)?
+                .into_iter()
+                .rev()
+                .skip(EVENTS_MAX),
+        ))
+    }
+
+    /// A deleted stack keeps only its events, until enough others were deleted after it.
+    fn forget(&mut self) -> Result<Txn, CatalogError> {
+        let view = self.region.view();
+        let stack = &mut self.stored.record;
+        stack.deleted_at = Some(UnixMillis::now());
+        let mut txn = Txn::new().discard::<StackName>(&stack.name);
+        txn = discard(txn, stack.records::<Definition>(view)?);
+        txn = discard(txn, stack.records::<ChangeSet>(view)?);
+        let mut deleted = view.select(|other: &Stack| other.deleted_at.is_some())?;
+        deleted.sort_by_key(|other| other.record.deleted_at);
+        for old in deleted.iter().rev().skip(DELETED_STACKS_MAX) {
+            txn = discard(
+                txn.discard::<Stack>(&old.id),
+                old.record.records::<Event>(view)?,
+            );
+        }
+        Ok(txn)
+    }
+}

@@ -1,0 +1,227 @@
+//! The ways in which a resource comes to exist, or is skipped.
+
+use quorate_templates::types::{Identity, ResourceType};
+use quorate_templates::value::{set, text};
+use quorate_templates::{Declared, REF, RemovalPolicy};
+use quorate_wire::client::texts;
+use serde_json::{Value, json};
+
+use super::job::Job;
+use crate::error::{Result, failed};
+use crate::model::{Resource, STACK_TYPE};
+
+/// The forwarded endpoint cannot see our resources, so it would only pretend to create these.
+const NEVER_FORWARDED: [&str; 5] = [
+    "AWS::DynamoDB::",
+    "AWS::ElastiCache::",
+    "AWS::RDS::",
+    "AWS::Serverless::",
+    "Custom::DynamoDBReplica",
+];
+/// In every attribute of a skipped resource that may hold any text.
+const SKIPPED: &str = "skipped-";
+
+#[derive(Clone, Copy)]
+pub(super) enum Provider {
+    Own(&'static ResourceType),
+    Nested,
+    SecretAttachment,
+    /// It is only an entry in its stack, at AWS too.
+    Inert,
+    Other,
+}
+
+impl Provider {
+    pub(super) fn of(kind: &str) -> Provider {
+        match kind {
+            STACK_TYPE => Provider::Nested,
+            "AWS::SecretsManager::SecretTargetAttachment" => Provider::SecretAttachment,
+            "AWS::CDK::Metadata" | "AWS::CloudFormation::WaitConditionHandle" => Provider::Inert,
+            _ => ResourceType::named(kind).map_or(Provider::Other, Provider::Own),
+        }
+    }
+}
+
+impl Job<'_> {
+    /// Whether unchanged properties mean that there is nothing to do.
+    pub(super) fn is_current(&self, provider: Provider, resource: &Resource) -> Result<bool> {
+        Ok(match provider {
+            Provider::Own(own) => self.settings(own, resource)? == resource.wanted,
+            Provider::Nested => false,
+            _ => true,
+        })
+    }
+
+    /// Creates or updates a resource, and sets its attributes.
+    pub(super) async fn apply(
+        &self,
+        provider: Provider,
+        declared: &Declared,
+        resource: &mut Resource,
+    ) -> Result<()> {
+        let kind = &declared.kind;
+        let id = match provider {
+            Provider::Own(own) => return Box::pin(self.apply_own(own, resource)).await,
+            Provider::Nested => return Box::pin(self.apply_nested(resource)).await,
+            Provider::SecretAttachment => {
+                Box::pin(self.attach_secret(&resource.deployed.properties)).await?
+            }
+            Provider::Inert => json!(resource.identity.name),
+            Provider::Other if NEVER_FORWARDED.iter().any(|start| kind.starts_with(start)) => {
+                return Err(failed(format!("Quorate does not offer the type {kind}.")));
+            }
+            Provider::Other if self.client.endpoints.forwards("cloudformation") => {
+                return Box::pin(self.apply_forwarded(declared, resource)).await;
+            }
+            Provider::Other => {
+                return Err(failed(format!(
+                    "Quorate does not offer the type {kind}. The setting `forward` names an endpoint for it, and `skip_other_types` leaves it out."
+                )));
+            }
+        };
+        resource.applied = json!({});
+        resource.deployed.attributes = [REF, "Id"].map(|name| (name.to_owned(), id.clone())).into();
+        Ok(())
+    }
+
+    /// Takes the steps of an update that lose data.
+    pub(super) async fn finish(&self, resource: &mut Resource) -> Result<()> {
+        match Provider::of(&resource.deployed.kind) {
+            Provider::Own(own) => Box::pin(self.take_steps(own, resource, true)).await,
+            Provider::Nested => self.finish_nested(resource).await,
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) async fn delete(
+        &self,
+        provider: Provider,
+        resource: &mut Resource,
+        policy: RemovalPolicy,
+    ) -> Result<()> {
+        match provider {
+            Provider::Own(own) => Box::pin(self.delete_own(own, resource, policy)).await,
+            Provider::Nested => Box::pin(self.delete_nested(resource)).await,
+            Provider::Other if resource.identity.id.is_some() => {
+                Box::pin(self.delete_forwarded(resource)).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Besides other services' types, that holds for those of ours that serve a skipped resource or need Lambda.
+    pub(super) fn may_skip(&self, provider: Provider, resource: &Resource) -> bool {
+        self.region.skips_other_types
+            && match provider {
+                Provider::Own(own) => {
+                    !own.holds_data
+                        && (own.api == "lambda"
+                            || resource.deployed.properties.to_string().contains(SKIPPED))
+                }
+                Provider::Other => true,
+                _ => false,
+            }
+    }
+
+    /// Removes the remains of a failed creation. Its attributes become placeholders in the forms that our APIs accept.
+    pub(super) async fn skip(
+        &self,
+        provider: Provider,
+        declared: &Declared,
+        resource: &mut Resource,
+    ) -> Result<()> {
+        if let Err(error) = self.delete(provider, resource, RemovalPolicy::Delete).await {
+            let reason = error.reason()?;
+            tracing::info!(
+                resource = resource.identity.name,
+                reason,
+                "a skipped resource may have left remains"
+            );
+        }
+        resource.applied = Value::Null;
+        let mut words = declared.kind.split("::").skip(1);
+        let service = words.next().unwrap_or_default().to_lowercase();
+        let noun = words.next().unwrap_or_default();
+        let name = format!("{SKIPPED}{}", declared.id);
+        for attribute in &declared.attributes {
+            let value = match (noun, attribute.as_str()) {
+                ("Subnet", REF | "SubnetId") => format!("subnet-00000{}", resource.suffix()),
+                ("SecurityGroup", REF | "GroupId") | (_, "DefaultSecurityGroup") => {
+                    format!("sg-00000{}", resource.suffix())
+                }
+                ("Topic" | "StateMachine", REF) => self.client.arn(&service, &name),
+                _ if attribute.to_lowercase().ends_with("arn") => self
+                    .client
+                    .arn(&service, format!("{}:{name}", noun.to_lowercase())),
+                _ => name.clone(),
+            };
+            resource
+                .deployed
+                .attributes
+                .insert(attribute.clone(), value.into());
+        }
+        Ok(())
+    }
+
+    /// Adds a database's address to a secret, and returns the secret's ARN.
+    async fn attach_secret(&self, properties: &Value) -> Result<Value> {
+        let own = ResourceType::named(&text(&properties["TargetType"]))
+            .filter(|own| own.api == "rds")
+            .ok_or_else(|| failed("TargetType must be a DB instance or a DB cluster."))?;
+        let target = Resource {
+            identity: Identity {
+                name: text(&properties["TargetId"]),
+                ..Identity::default()
+            },
+            ..Resource::default()
+        };
+        let database = self
+            .describe(own, &target)
+            .await?
+            .ok_or_else(|| failed("The target does not exist."))?;
+        let mut input = json!({ "SecretId": properties["SecretId"] });
+        let stored = self
+            .read(&self.client, "secretsmanager", "GetSecretValue", &input)
+            .await?
+            .ok_or_else(|| failed("The secret does not exist."))?;
+        let mut secret = serde_json::from_str(&text(&stored["SecretString"]))
+            .ok()
+            .filter(Value::is_object)
+            .ok_or_else(|| failed("The secret is not a JSON object."))?;
+        let first = |paths: &[&str]| paths.iter().find_map(|path| texts(&database, path).pop());
+        for (name, value) in [
+            (
+                "engine",
+                json!(first(&["Engine"]).map(|engine| {
+                    engine
+                        .replace("aurora-", "")
+                        .replace("postgresql", "postgres")
+                })),
+            ),
+            ("host", json!(first(&["Endpoint.Address", "Endpoint"]))),
+            (
+                "port",
+                json!(first(&["Endpoint.Port", "Port"]).and_then(|port| port.parse::<u16>().ok())),
+            ),
+            ("dbname", json!(first(&["DBName", "DatabaseName"]))),
+            (
+                "dbInstanceIdentifier",
+                json!(first(&["DBInstanceIdentifier"])),
+            ),
+            (
+                "dbClusterIdentifier",
+                json!(first(&["DBClusterIdentifier"])),
+            ),
+        ] {
+            if !value.is_null() {
+                set(&mut secret, name, value);
+            }
+        }
+        input["SecretString"] = json!(secret.to_string());
+        input["ClientRequestToken"] = json!(quorate_sdk::new_uuid());
+        self.read(&self.client, "secretsmanager", "PutSecretValue", &input)
+            .await?
+            .ok_or_else(|| failed("The secret does not exist."))?;
+        Ok(stored["ARN"].clone())
+    }
+}

@@ -1,0 +1,253 @@
+//! The operations on mappings, and their permissions.
+
+use quorate_base::UnixMillis;
+use quorate_control::{Catalog, Stored, Txn};
+use quorate_sdk::{ApiError, Client, new_uuid};
+use quorate_wire::access::{Lookup, Need};
+use quorate_wire::frame::{Pager, Refusal, Reply, TagChange, require};
+use quorate_wire::model::Operations;
+use serde_json::{Value, json};
+
+use super::model::{Input, Op};
+use super::settings::{apply, sending_action, shown};
+use crate::model::{Checkpoint, Mapping};
+
+const MAPPINGS_MAX: usize = 1_000;
+/// Tells our mappings from the forwarded endpoint's, also on a gateway whose view is behind.
+const UUID_PREFIX: &str = "0ddb0ddb";
+
+pub(super) struct Request<'a> {
+    pub(super) catalog: &'a Catalog,
+    pub(super) client: Client,
+    pub(super) input: &'a Input,
+}
+
+fn refusal(error: ApiError) -> Refusal {
+    if error.is_transient() {
+        Refusal::Unavailable(error.to_string())
+    } else {
+        Refusal::Invalid(error.to_string())
+    }
+}
+
+impl Request<'_> {
+    fn uuid(&self) -> &str {
+        let in_arn = self
+            .input
+            .resource
+            .text()
+            .and_then(|arn| arn.strip_prefix(&self.arn("")));
+        self.input.uuid.text().or(in_arn).unwrap_or("*")
+    }
+
+    pub(super) fn is_own(&self) -> bool {
+        self.uuid().starts_with(UUID_PREFIX)
+    }
+
+    fn arn(&self, uuid: &str) -> String {
+        self.client
+            .arn("lambda", format!("event-source-mapping:{uuid}"))
+    }
+
+    fn function_arn(&self) -> Option<String> {
+        let name = self.input.function_name.non_empty()?;
+        Some(self.client.arn(
+            "lambda",
+            format!(
+                "function:{}",
+                name.split_once(":function:").map_or(name, |(_, name)| name)
+            ),
+        ))
+    }
+
+    fn tags(&self) -> Result<TagChange<'_>, Refusal> {
+        TagChange::read(&self.input.tags, &self.input.tag_keys)
+    }
+
+    /// The mapping as the request would leave it.
+    fn changed(&self, before: Option<Mapping>) -> Result<Mapping, Refusal> {
+        let mut mapping = before.unwrap_or_else(|| Mapping {
+            stream_arn: self.input.event_source_arn.cloned().unwrap_or_default(),
+            access_key: self.client.actor.access_key.clone(),
+            since: (self.input.starting_position.text() == Some("LATEST")).then(UnixMillis::now),
+            batch_size: 100,
+            parallelism: 1,
+            ..Mapping::default()
+        });
+        apply(self.input, &mut mapping)?;
+        mapping.function_arn = self.function_arn().unwrap_or(mapping.function_arn);
+        mapping.modified_at = UnixMillis(UnixMillis::now().0.max(mapping.modified_at.0 + 1));
+        Ok(mapping)
+    }
+
+    /// AWS reads the stream with the function's role, which only the other side knows. So the caller must be allowed the whole flow.
+    pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let before = self
+            .catalog
+            .read::<Mapping>(self.uuid())
+            .await?
+            .map(|stored| stored.record);
+        let own = Need::new(
+            format!("lambda:{}", operation.name()),
+            self.arn(self.uuid()),
+        )
+        .resource_tags(before.iter().flat_map(|it| &it.tags));
+        let mut needs = self.tags()?.needs(own.with_unknown_service_keys());
+        if operation == Op::CreateEventSourceMapping
+            || (operation == Op::UpdateEventSourceMapping && before.is_some())
+        {
+            let mapping = self.changed(before)?;
+            needs
+                .push(Need::new("dynamodb:GetRecords", mapping.stream_arn).looked_up(Lookup::Data));
+            needs.push(Need::new("lambda:InvokeFunction", mapping.function_arn));
+            needs.extend(mapping.on_failure.and_then(|arn| {
+                Some(Need::new(
+                    sending_action(&arn)?,
+                    if arn.starts_with("arn:aws:s3:") {
+                        arn + "/aws/lambda/*"
+                    } else {
+                        arn
+                    },
+                ))
+            }));
+        }
+        Ok(needs)
+    }
+
+    pub(super) async fn dispatch(&self, operation: Op) -> Reply {
+        let found = self.catalog.read::<Mapping>(self.uuid()).await?;
+        let stored = || {
+            found.clone().ok_or_else(|| {
+                Refusal::NotFound("The resource you requested does not exist.".into())
+            })
+        };
+        match operation {
+            Op::CreateEventSourceMapping => self.create().await,
+            Op::ListEventSourceMappings => self.list(),
+            Op::GetEventSourceMapping => self.shown(self.uuid(), &stored()?.record),
+            Op::ListTags => Ok(json!({ "Tags": stored()?.record.tags })),
+            Op::UpdateEventSourceMapping => {
+                let mapping = self.changed(Some(stored()?.record))?;
+                self.check_function().await?;
+                self.catalog
+                    .commit(Txn::new().replace(&stored()?, &mapping))
+                    .await?;
+                self.shown(self.uuid(), &mapping)
+            }
+            Op::DeleteEventSourceMapping => {
+                let mut answer = self.shown(self.uuid(), &stored()?.record)?;
+                self.catalog.commit(Txn::new().remove(&stored()?)).await?;
+                answer["State"] = json!("Deleting");
+                Ok(answer)
+            }
+            Op::TagResource | Op::UntagResource => {
+                let mut stored = stored()?;
+                stored.record.tags = self.tags()?.apply(&stored.record.tags)?;
+                self.catalog.commit(Txn::new().hold(&stored)).await?;
+                Ok(json!({}))
+            }
+        }
+    }
+
+    async fn check_function(&self) -> Result<(), Refusal> {
+        let Some(name) = self.input.function_name.non_empty() else {
+            return Ok(());
+        };
+        require(name.len() <= 256, || "FunctionName is too long.".into())?;
+        match self
+            .client
+            .call("lambda", "GetFunction", &json!({ "FunctionName": name }))
+            .await
+        {
+            Err(error) if error.code == "ResourceNotFoundException" => Err(refusal(error)),
+            // `sam local start-lambda` has only Invoke, and may start later. `LastProcessingResult` shows any other problem.
+            _ => Ok(()),
+        }
+    }
+
+    async fn create(&self) -> Reply {
+        if !self.client.endpoints.forwards("lambda") {
+            return Err(Refusal::NotOffered("functions to invoke".into()));
+        }
+        self.input.function_name.required_text()?;
+        require(
+            matches!(
+                self.input.starting_position.text(),
+                Some("LATEST" | "TRIM_HORIZON")
+            ),
+            || "StartingPosition must be LATEST or TRIM_HORIZON.".into(),
+        )?;
+        let mapping = Mapping {
+            tags: self.tags()?.added,
+            ..self.changed(None)?
+        };
+        self.client
+            .call(
+                "dynamodbstreams",
+                "DescribeStream",
+                &json!({ "StreamArn": mapping.stream_arn }),
+            )
+            .await
+            .map_err(refusal)?;
+        self.check_function().await?;
+        let all = self.catalog.view().table::<Mapping>()?;
+        if let Some(twin) = all.iter().find(|it| {
+            it.record.stream_arn == mapping.stream_arn
+                && it.record.function_arn == mapping.function_arn
+        }) {
+            return Err(Refusal::Conflict(format!(
+                "The event source and the function are already mapped. Update or delete the mapping with UUID {}",
+                twin.id
+            )));
+        }
+        require(all.iter().len() < MAPPINGS_MAX, || {
+            format!("A region has at most {MAPPINGS_MAX} event source mappings.")
+        })?;
+        let uuid = format!("{UUID_PREFIX}{}", &new_uuid()[UUID_PREFIX.len()..]);
+        self.catalog
+            .commit(Txn::new().insert(&uuid, &mapping))
+            .await?;
+        self.shown(&uuid, &mapping)
+    }
+
+    fn list(&self) -> Reply {
+        let input = self.input;
+        let all = self.catalog.view().select(|it: &Mapping| {
+            input.event_source_arn.admits(&it.stream_arn)
+                && self.function_arn().is_none_or(|arn| arn == it.function_arn)
+        })?;
+        // A list that is joined with the other side's has that side's marker, so ours must be whole.
+        let size = input
+            .max_items
+            .within(1..=10_000)?
+            .filter(|_| input.event_source_arn.non_empty().is_some());
+        let (page, marker): (Vec<&Stored<Mapping>>, _) =
+            Pager::new(size.unwrap_or(u64::MAX), &input.marker)?
+                .cut(all.iter().map(|it| (it.id.clone(), it)));
+        let shown: Result<Value, _> = page
+            .iter()
+            .map(|it| self.shown(&it.id, &it.record))
+            .collect();
+        Ok(json!({ "EventSourceMappings": shown?, "NextMarker": marker }))
+    }
+
+    fn shown(&self, uuid: &str, mapping: &Mapping) -> Reply {
+        let mut answer = shown(mapping);
+        answer["UUID"] = json!(uuid);
+        answer["EventSourceMappingArn"] = json!(self.arn(uuid));
+        answer["LastProcessingResult"] = match self
+            .catalog
+            .view()
+            .read::<Checkpoint>(uuid)?
+            .map(|it| it.record.failure)
+        {
+            _ if !self.client.endpoints.forwards("lambda") => {
+                json!("PROBLEM: Lambda is not forwarded.")
+            }
+            None => json!("No records processed"),
+            Some(None) => json!("OK"),
+            Some(Some(failure)) => json!(format!("PROBLEM: {failure}")),
+        };
+        Ok(answer)
+    }
+}

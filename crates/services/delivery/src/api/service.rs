@@ -1,0 +1,127 @@
+//! Lambda's paths. All but our own mappings belongs to the forwarded endpoint.
+
+use std::sync::Arc;
+
+use percent_encoding::percent_decode_str;
+use quorate_control::retry;
+use quorate_sdk::{Actor, LAMBDA_ROUTES, run_jobs};
+use quorate_wire::access::Need;
+use quorate_wire::error::{absent, bad};
+use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::service::{Call, Side};
+use serde_json::{Map, Value, json};
+
+use super::mappings::Request;
+use super::model::{Input, Op};
+use crate::region::DeliveryRegion;
+
+/// Event source mappings, in all regions that this gateway serves.
+pub struct MappingService(Vec<Arc<DeliveryRegion>>);
+
+impl MappingService {
+    /// Also starts each region's feeds.
+    pub fn start(regions: impl IntoIterator<Item = DeliveryRegion>) -> MappingService {
+        let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
+        for region in &regions {
+            tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
+        }
+        MappingService(regions)
+    }
+
+    fn read<'a>(&'a self, parsed: &'a Parsed<'_, Self>) -> Result<Request<'a>, Refusal> {
+        let call = parsed.call;
+        let region = self
+            .0
+            .iter()
+            .find(|region| region.client.region == call.region)
+            .ok_or_else(|| {
+                Refusal::Invalid(format!("This gateway does not serve {}.", call.region))
+            })?;
+        Ok(Request {
+            catalog: &region.catalog,
+            client: region.client.acting_as(Actor::authorized(&call.access_key)),
+            input: &parsed.input,
+        })
+    }
+}
+
+impl Api for MappingService {
+    const SIGNING_NAME: &'static str = "lambda";
+    const FORMAT: Format = Format::Rest;
+    const CODES: Codes = Codes {
+        not_found: absent("ResourceNotFoundException"),
+        conflict: (http::StatusCode::CONFLICT, "ResourceConflictException"),
+        not_offered: bad("ServiceNotOffered"),
+        ..Codes::with_invalid("InvalidParameterValueException")
+    };
+    type Op = Op;
+    type Input = Input;
+
+    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+        let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
+        let found = LAMBDA_ROUTES
+            .iter()
+            .find_map(|(operation, method, start, name)| {
+                let rest = path.strip_prefix(start)?.trim_matches('/');
+                (call.method == *method
+                    && rest.is_empty() == name.is_none()
+                    && *operation != "GetFunction")
+                    .then_some((operation, name, rest))
+            });
+        let (operation, name, rest) = found.ok_or_else(|| {
+            Refusal::NotOffered("the service lambda, except for event source mappings".into())
+        })?;
+        let mut members = if call.body.is_empty() {
+            Map::new()
+        } else {
+            Format::Json.decode(call)?.1
+        };
+        let (keys, others): (Vec<_>, _) =
+            form_urlencoded::parse(query.as_bytes()).partition(|(name, _)| name == "tagKeys");
+        members.extend(
+            others
+                .into_iter()
+                .map(|(name, value)| (name.into_owned(), json!(value))),
+        );
+        members.extend((!keys.is_empty()).then(|| {
+            (
+                "TagKeys".into(),
+                keys.into_iter().map(|(_, key)| key).collect(),
+            )
+        }));
+        members.extend(name.map(|name| {
+            (
+                name.to_owned(),
+                json!(percent_decode_str(rest).decode_utf8_lossy()),
+            )
+        }));
+        Ok(((*operation).to_owned(), members))
+    }
+
+    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+        let Ok(request) = self.read(parsed) else {
+            return Side::There;
+        };
+        match parsed.input.event_source_arn.non_empty() {
+            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => Side::Here,
+            None if parsed.operation == Op::ListEventSourceMappings
+                && parsed.input.marker.get().is_none() =>
+            {
+                Side::Both("EventSourceMappings")
+            }
+            None if request.is_own() => Side::Here,
+            _ => Side::There,
+        }
+    }
+
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        self.read(parsed)?.needs(parsed.operation).await
+    }
+
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        let request = self.read(parsed)?;
+        retry(|| request.dispatch(parsed.operation))
+            .await
+            .map(Output::Json)
+    }
+}

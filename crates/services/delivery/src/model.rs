@@ -1,0 +1,63 @@
+//! Mappings, and how far each feed has come.
+
+use std::collections::BTreeMap;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Record, View};
+use serde::{Deserialize, Serialize};
+
+/// An event source mapping. Id in the catalog: its UUID.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Mapping {
+    pub(crate) stream_arn: String,
+    pub(crate) function_arn: String,
+    /// Its creator's, for test mode's tables per key.
+    pub(crate) access_key: String,
+    /// The time of its creation for `LATEST`, and none for `TRIM_HORIZON`.
+    pub(crate) since: Option<UnixMillis>,
+    pub(crate) modified_at: UnixMillis,
+    pub(crate) is_disabled: bool,
+    pub(crate) batch_size: u64,
+    pub(crate) window_s: u64,
+    pub(crate) parallelism: u64,
+    pub(crate) retries_max: Option<u64>,
+    pub(crate) age_max_s: Option<u64>,
+    pub(crate) bisects: bool,
+    pub(crate) reports_item_failures: bool,
+    pub(crate) filters: Vec<String>,
+    pub(crate) on_failure: Option<String>,
+    pub(crate) tags: BTreeMap<String, String>,
+}
+
+impl Record for Mapping {
+    const TABLE: &'static str = "delivery/mapping";
+    const VERSION: u32 = 1;
+}
+
+/// How much of a shard was delivered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Position {
+    After(String),
+    End,
+}
+
+/// Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Checkpoint {
+    pub(crate) shards: BTreeMap<String, Position>,
+    pub(crate) failure: Option<String>,
+}
+
+impl Record for Checkpoint {
+    const TABLE: &'static str = "delivery/checkpoint";
+    const VERSION: u32 = 1;
+}
+
+/// Why a feed's last attempt failed, if it did.
+#[must_use]
+pub fn last_failure(view: &View, feed: &str) -> Option<String> {
+    view.read::<Checkpoint>(feed).map_or_else(
+        |error| Some(error.to_string()),
+        |stored| stored?.record.failure,
+    )
+}

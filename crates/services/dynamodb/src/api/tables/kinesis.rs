@@ -1,0 +1,176 @@
+//! A table's Kinesis destination. The gateway's delivery sends its records (`docs/design/delivery.md`).
+
+use quorate_base::{Arn, UnixMillis};
+use quorate_control::{CatalogError, Txn, View, retry};
+use serde_json::{Value, json};
+
+use crate::api::constraints::{Body, Fields, table_of};
+use crate::api::context::{Attempt, Context};
+use crate::api::error::ApiError;
+use crate::api::streams::label;
+use crate::api::tables::read::named_table;
+use crate::model::{Stream, TableRecord, TableStatus, TableTaps};
+
+const PRECISION: &str = "ApproximateCreationDateTimePrecision";
+const PRECISIONS: [&str; 2] = ["MILLISECOND", "MICROSECOND"];
+
+/// An enabled destination.
+pub struct KinesisFeed {
+    /// The resource in the ARN of its internal stream.
+    pub source: String,
+    /// The ARN of the Kinesis data stream.
+    pub destination: String,
+    /// The unit of its records' times.
+    pub has_microseconds: bool,
+}
+
+fn source(table: &str, stream: &Stream) -> String {
+    format!("table/{table}/stream/{}", label(stream))
+}
+
+/// All enabled destinations of a region.
+///
+/// # Errors
+/// When a table's record cannot be read.
+pub fn kinesis_feeds(view: &View) -> Result<Vec<KinesisFeed>, CatalogError> {
+    let tables = view.table::<TableRecord>()?;
+    let feeds = tables.iter().filter_map(|table| {
+        let kinesis = table.record.taps.open_kinesis()?;
+        Some(KinesisFeed {
+            source: source(&table.id, &kinesis.stream),
+            destination: kinesis.arn.clone(),
+            has_microseconds: kinesis.has_microseconds,
+        })
+    });
+    Ok(feeds.collect())
+}
+
+pub(super) async fn enable(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+    let begin = |taps: &mut TableTaps, arn: &str| {
+        if context.region.kinesis_failure.is_none() {
+            return Err(ApiError::validation(
+                "Quorate does not offer Kinesis. Name an endpoint for it with the setting `forward`.",
+            ));
+        }
+        if taps.open_kinesis().is_some() {
+            return Err(ApiError::validation(
+                "Table is not in a valid state to enable Kinesis Streaming Destination: it has an ACTIVE one.",
+            ));
+        }
+        taps.begin_kinesis(arn, UnixMillis::now());
+        Ok("ENABLING")
+    };
+    change(
+        context,
+        fields,
+        "EnableKinesisStreamingConfiguration",
+        begin,
+    )
+    .await
+}
+
+pub(super) async fn disable(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+    let end = |taps: &mut TableTaps, arn: &str| {
+        require_active(taps, arn)?;
+        taps.end_kinesis(UnixMillis::now());
+        Ok("DISABLING")
+    };
+    change(context, fields, "EnableKinesisStreamingConfiguration", end).await
+}
+
+pub(super) async fn update(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+    change(
+        context,
+        fields,
+        "UpdateKinesisStreamingConfiguration",
+        |taps, arn| require_active(taps, arn).map(|()| "UPDATING"),
+    )
+    .await
+}
+
+fn require_active(taps: &TableTaps, arn: &str) -> Result<(), ApiError> {
+    taps.open_kinesis()
+        .filter(|kinesis| kinesis.arn == arn)
+        .map(drop)
+        .ok_or_else(|| {
+            ApiError::validation(
+                "KinesisStreamingDestination must be ACTIVE to perform this operation.",
+            )
+        })
+}
+
+/// `apply` returns the status for the answer.
+async fn change(
+    context: &Context<'_>,
+    fields: &Fields<'_>,
+    configuration: &'static str,
+    apply: impl Fn(&mut TableTaps, &str) -> Result<&'static str, ApiError>,
+) -> Result<Value, ApiError> {
+    let name = table_of(context, fields.text("TableName")?)?;
+    let arn = fields.text("StreamArn")?;
+    let precision = fields
+        .structure(configuration, configuration)?
+        .unwrap_or_default()
+        .choice(PRECISION, &PRECISIONS)?;
+    fields.all_known()?;
+    if arn.len() > 1_024 || !arn.parse::<Arn>().is_ok_and(|arn| arn.service == "kinesis") {
+        return Err(ApiError::validation(
+            "StreamArn must name a Kinesis data stream.",
+        ));
+    }
+    let (record, status) = retry(|| async {
+        let read = context.table(name).await?;
+        if matches!(
+            read.record.status,
+            TableStatus::Creating | TableStatus::Deleting
+        ) {
+            return Err(ApiError::in_use(format_args!("Table {name} is not ACTIVE")).into());
+        }
+        let mut record = read.record.clone();
+        let status = apply(&mut record.taps, arn)?;
+        if let Some((kinesis, precision)) = record.taps.kinesis.as_mut().zip(precision) {
+            kinesis.has_microseconds = precision == "MICROSECOND";
+        }
+        context
+            .catalog()
+            .commit(Txn::new().replace(&read, &record))
+            .await?;
+        Ok::<_, Attempt>((record, status))
+    })
+    .await?;
+    // The caller's next write must find the tap.
+    context.region.calls.extents(name, &record, None).await?;
+    let settings: Value = precision
+        .map(|precision| (PRECISION, precision))
+        .into_iter()
+        .collect();
+    Ok(
+        json!({ "TableName": name, "StreamArn": arn, "DestinationStatus": status, configuration: settings }),
+    )
+}
+
+pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+    let name = named_table(context, body)?;
+    let destination = context
+        .table(name)
+        .await?
+        .record
+        .taps
+        .kinesis
+        .map(|kinesis| {
+            let mut shown = json!({
+                "StreamArn": kinesis.arn,
+                "DestinationStatus": kinesis.stream.ended_at.map_or("ACTIVE", |_| "DISABLED"),
+                PRECISION: PRECISIONS[usize::from(kinesis.has_microseconds)],
+            });
+            if let Some(failure) = context
+                .region
+                .kinesis_failure
+                .and_then(|of| of(context.catalog().view(), &source(name, &kinesis.stream)))
+            {
+                shown["DestinationStatusDescription"] = failure.into();
+            }
+            shown
+        });
+    Ok(json!({ "TableName": name, "KinesisDataStreamDestinations": Vec::from_iter(destination) }))
+}

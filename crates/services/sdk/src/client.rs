@@ -1,0 +1,240 @@
+//! Calls with JSON in and out, whatever the API's protocol.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{Request, Response, StatusCode, header::HOST};
+use quorate_base::{AccountId, Boxed, RegionName};
+use quorate_wire::client::{from_xml, text};
+use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::Call;
+use quorate_wire::sigv4::session_token;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::protocol::encode;
+
+/// The caller on whose behalf work goes on after the call. It holds no secret key.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Actor {
+    /// The key's id.
+    pub access_key: String,
+    /// Its session token.
+    pub token: Option<String>,
+    /// A role whose permissions count in place of the key's, if Quorate has that role.
+    pub role: Option<String>,
+    /// The service that acts, for `aws:CalledVia`. None if the work was authorized beforehand, and is not checked again.
+    pub via: Option<String>,
+    /// Emulators build URLs from the host that the client called.
+    pub host: Option<String>,
+}
+
+impl Actor {
+    /// The caller of a service.
+    #[must_use]
+    pub fn of(call: &Call, service: &str) -> Actor {
+        Actor {
+            access_key: call.access_key.clone(),
+            token: session_token(&call.target, &call.headers),
+            role: None,
+            via: Some(service.to_owned()),
+            host: call
+                .headers
+                .get(HOST)
+                .and_then(|host| host.to_str().ok())
+                .map(str::to_owned),
+        }
+    }
+
+    /// For work that was authorized beforehand. The key only selects its own tables in test mode.
+    #[must_use]
+    pub fn authorized(access_key: &str) -> Actor {
+        Actor {
+            access_key: access_key.to_owned(),
+            ..Actor::default()
+        }
+    }
+}
+
+/// The side that gets a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Route {
+    /// The one that a client's call would reach.
+    Public,
+    /// Quorate.
+    Own,
+    /// The other endpoint.
+    Forwarded,
+}
+
+/// A gateway's services and other endpoints.
+pub trait Endpoints: Send + Sync {
+    /// Whether another endpoint is set for this signing name.
+    fn forwards(&self, service: &str) -> bool;
+
+    /// Authorizes and makes one call.
+    fn send<'a>(
+        &'a self,
+        actor: &'a Actor,
+        route: Route,
+        service: &'a str,
+        call: Call,
+    ) -> Boxed<'a, Result<Response<Bytes>, FrontDoorError>>;
+}
+
+/// An API's error.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{message:.1000} ({code:.100})")]
+pub struct ApiError {
+    /// HTTP's status.
+    pub status: StatusCode,
+    /// AWS's code.
+    pub code: String,
+    /// The API's sentence.
+    pub message: String,
+}
+
+impl ApiError {
+    /// Whether the call may succeed later. It may also have taken effect.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        (self.status.is_server_error() && self.status != StatusCode::NOT_IMPLEMENTED)
+            || self.status == StatusCode::TOO_MANY_REQUESTS
+            || self.code.starts_with("Throttling")
+    }
+
+    /// Whether something that the call names does not exist.
+    #[must_use]
+    pub fn is_not_found(&self) -> bool {
+        self.code.contains("NotFound")
+            || self.code == "NoSuchEntity"
+            || (self.code == "ValidationError" && self.message.contains("does not exist"))
+    }
+
+    fn of(response: &Response<Bytes>) -> ApiError {
+        let body = tree(response.body());
+        let first = |paths: [&str; 2]| {
+            paths
+                .iter()
+                .map(|path| text(&body, path))
+                .find(|text| !text.is_empty())
+        };
+        let header = response
+            .headers()
+            .get("x-amzn-errortype")
+            .and_then(|code| code.to_str().ok()?.split(':').next())
+            .map(str::to_owned);
+        let code = first(["__type", "Error.Code"])
+            .or(header)
+            .unwrap_or_else(|| response.status().to_string());
+        ApiError {
+            status: response.status(),
+            code: code.rsplit('#').next().unwrap_or_default().to_owned(),
+            message: first(["message", "Error.Message"]).unwrap_or_default(),
+        }
+    }
+}
+
+impl From<FrontDoorError> for ApiError {
+    fn from(error: FrontDoorError) -> ApiError {
+        ApiError {
+            status: error.status,
+            code: error.code.to_owned(),
+            message: error.message,
+        }
+    }
+}
+
+/// Null for a body that is neither JSON nor XML, such as an empty one.
+fn tree(body: &[u8]) -> Value {
+    serde_json::from_slice(body)
+        .or_else(|_| from_xml(&String::from_utf8_lossy(body)))
+        .unwrap_or_default()
+}
+
+/// The APIs of one region, as one actor calls them.
+#[derive(Clone)]
+#[allow(missing_docs, reason = "the fields have their types' names")]
+pub struct Client {
+    pub endpoints: Arc<dyn Endpoints>,
+    pub region: RegionName,
+    pub account: AccountId,
+    pub actor: Actor,
+    pub route: Route,
+}
+
+impl Client {
+    /// The same APIs for another actor.
+    #[must_use]
+    pub fn acting_as(&self, actor: Actor) -> Client {
+        Client {
+            actor,
+            ..self.clone()
+        }
+    }
+
+    /// The same actor on one side.
+    #[must_use]
+    pub fn routed(&self, route: Route) -> Client {
+        Client {
+            route,
+            ..self.clone()
+        }
+    }
+
+    /// The ARN of a resource in this region and account.
+    #[must_use]
+    pub fn arn(&self, service: &str, resource: impl std::fmt::Display) -> String {
+        format!(
+            "arn:aws:{service}:{}:{}:{resource}",
+            self.region, self.account
+        )
+    }
+
+    /// Calls an operation of the API that botocore has by this name. `wire::client::at` reads the result.
+    pub async fn call(&self, api: &str, operation: &str, input: &Value) -> Result<Value, ApiError> {
+        let (service, request) = encode(api, operation, input);
+        let mut answer = tree(self.send(service, request).await?.body());
+        Ok(answer
+            .pointer_mut(&format!("/{operation}Response/0/{operation}Result/0"))
+            .map(Value::take)
+            .unwrap_or(answer))
+    }
+
+    /// Sends a plain HTTP request to the service with this signing name.
+    pub async fn send(
+        &self,
+        service: &str,
+        request: http::Result<Request<String>>,
+    ) -> Result<Response<Bytes>, ApiError> {
+        let (mut parts, body) = request
+            .map_err(|error| quorate_wire::access::unreadable("ValidationError", error))?
+            .into_parts();
+        parts.headers.extend(
+            self.actor
+                .host
+                .as_ref()
+                .and_then(|host| Some((HOST, host.parse().ok()?))),
+        );
+        let call = Call {
+            region: self.region.clone(),
+            account: self.account.clone(),
+            access_key: self.actor.access_key.clone(),
+            request_id: crate::new_uuid(),
+            method: parts.method,
+            target: parts.uri.to_string(),
+            headers: parts.headers,
+            body: body.into(),
+            decoded: Default::default(),
+        };
+        let response = self
+            .endpoints
+            .send(&self.actor, self.route, service, call)
+            .await?;
+        if response.status().is_success() {
+            Ok(response)
+        } else {
+            Err(ApiError::of(&response))
+        }
+    }
+}

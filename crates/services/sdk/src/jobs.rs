@@ -1,0 +1,157 @@
+//! Long jobs that one of a region's gateways runs.
+//!
+//! Invariant: the holder of the lease drops its jobs before another gateway may take it. A paused holder can still finish a call, so jobs
+//! write conditionally.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_control::{Catalog, CatalogError, Record, Txn, View};
+use serde::{Deserialize, Serialize};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout_at};
+
+const RENEW_EVERY: Duration = Duration::from_secs(2);
+const HELD_FOR: Duration = Duration::from_secs(9);
+const TAKEN_AFTER: Duration = Duration::from_secs(10);
+const RETRY_AFTER: Duration = Duration::from_millis(250);
+
+/// One kind of job.
+pub trait Jobs: Send + Sync + 'static {
+    /// Of its lease.
+    const NAME: &'static str;
+    /// A job whose key changes is started again.
+    type Key: Ord + Clone + Send + Sync;
+
+    /// The jobs that should run.
+    fn wanted(&self, view: &View) -> Result<BTreeSet<Self::Key>, CatalogError>;
+
+    /// It may be dropped at any moment, and is called again for as long as it is wanted.
+    fn run(&self, key: &Self::Key) -> impl Future<Output = Result<(), CatalogError>> + Send;
+}
+
+/// Id in the catalog: [`Jobs::NAME`]. It exists only while there are jobs, and each renewal writes it.
+#[derive(Clone, Serialize, Deserialize)]
+struct Lease {
+    holder: String,
+}
+
+impl Record for Lease {
+    const TABLE: &'static str = "region/job-lease";
+    const VERSION: u32 = 1;
+}
+
+/// Runs the wanted jobs whenever this gateway holds their lease.
+pub async fn run_jobs<J: Jobs>(catalog: Catalog, jobs: Arc<J>) {
+    let own = Lease {
+        holder: crate::new_uuid(),
+    };
+    loop {
+        if let Err(error) = one_term(&catalog, &jobs, &own).await {
+            tracing::debug!(jobs = J::NAME, %error, "the lease was not taken, or was lost");
+            sleep(RETRY_AFTER).await;
+        }
+    }
+}
+
+async fn one_term<J: Jobs>(
+    catalog: &Catalog,
+    jobs: &Arc<J>,
+    own: &Lease,
+) -> Result<(), CatalogError> {
+    let view = catalog.view();
+    let mut changes = view.subscribe();
+    while jobs.wanted(view)?.is_empty() {
+        changes.changed().await.expect("the view is borrowed");
+    }
+    let txn = match view.read::<Lease>(J::NAME)? {
+        None => Txn::new().insert(J::NAME, own),
+        Some(held) => {
+            let changed = async {
+                while view.revision_of::<Lease>(J::NAME) == Some(held.revision) {
+                    changes.changed().await.expect("the view is borrowed");
+                }
+            };
+            if held.record.holder != own.holder
+                && tokio::time::timeout(TAKEN_AFTER, changed).await.is_ok()
+            {
+                return Ok(());
+            }
+            Txn::new().replace(&held, own)
+        }
+    };
+    let began = Instant::now();
+    catalog.commit(txn).await?;
+    tokio::select! {
+        biased;
+        lost = renew(catalog, J::NAME, own, began) => lost?,
+        idle = supervise(view, jobs) => idle?,
+    }
+    if let Some(held) = view
+        .read::<Lease>(J::NAME)?
+        .filter(|held| held.record.holder == own.holder)
+    {
+        catalog.commit(Txn::new().remove(&held)).await?;
+    }
+    Ok(())
+}
+
+/// Returns when the lease is lost.
+async fn renew(
+    catalog: &Catalog,
+    name: &str,
+    own: &Lease,
+    mut renewed: Instant,
+) -> Result<(), CatalogError> {
+    loop {
+        let renewal = async {
+            sleep(RENEW_EVERY).await;
+            let began = Instant::now();
+            let stored = catalog
+                .update(name, |lease: &mut Lease| lease.holder == own.holder)
+                .await?;
+            Ok::<_, CatalogError>((stored.record.holder == own.holder).then_some(began))
+        };
+        match timeout_at(renewed + HELD_FOR, renewal).await {
+            Ok(Ok(Some(began))) => renewed = began,
+            Ok(Err(error)) => tracing::debug!(jobs = name, %error, "the lease was not renewed"),
+            Ok(Ok(None)) | Err(_) => return Ok(()),
+        }
+    }
+}
+
+/// Returns when no job is wanted.
+async fn supervise<J: Jobs>(view: &View, jobs: &Arc<J>) -> Result<(), CatalogError> {
+    let mut changes = view.subscribe();
+    let mut tasks = JoinSet::new();
+    let mut running = BTreeMap::<J::Key, AbortHandle>::new();
+    loop {
+        let wanted = jobs.wanted(view)?;
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        running
+            .iter()
+            .filter(|(key, _)| !wanted.contains(key))
+            .for_each(|(_, task)| task.abort());
+        running.retain(|key, task| wanted.contains(key) && !task.is_finished());
+        for key in wanted {
+            running
+                .entry(key.clone())
+                .or_insert_with(|| tasks.spawn(repeat(jobs.clone(), key)));
+        }
+        changes.changed().await.expect("the view is borrowed");
+        // A panic has been logged by its hook.
+        while tasks.try_join_next().is_some() {}
+    }
+}
+
+async fn repeat<J: Jobs>(jobs: Arc<J>, key: J::Key) {
+    loop {
+        if let Err(error) = jobs.run(&key).await {
+            tracing::info!(jobs = J::NAME, %error, "a job starts again");
+        }
+        sleep(RETRY_AFTER).await;
+    }
+}

@@ -1,0 +1,19 @@
+//! Work that a gateway does through public APIs, ours or forwarded: a client, and the lease that picks one gateway for the work.
+//!
+//! Must not know any resource.
+
+mod client;
+mod jobs;
+mod protocol;
+
+pub use client::{Actor, ApiError, Client, Endpoints, Route};
+pub use jobs::{Jobs, run_jobs};
+pub use protocol::{LAMBDA_ROUTES, encode_segment};
+
+/// A random UUID.
+#[must_use]
+pub fn new_uuid() -> String {
+    uuid::Builder::from_random_bytes(rand::random())
+        .into_uuid()
+        .to_string()
+}

@@ -1,0 +1,9 @@
+//! The Resource Groups Tagging API, over Quorate's resources and those of the forwarded endpoint.
+//!
+//! Must not know other services' records: it calls their APIs.
+
+mod model;
+mod resources;
+mod service;
+
+pub use service::TaggingService;

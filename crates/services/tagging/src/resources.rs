@@ -1,0 +1,223 @@
+//! How each service lists its resources, and reads and writes their tags.
+
+use std::collections::BTreeMap;
+
+use quorate_sdk::{ApiError, Client, Route};
+use quorate_wire::client::{at, text, texts};
+use quorate_wire::frame::TagMap;
+use serde_json::{Value, json};
+
+/// Bounds a forwarded endpoint that never stops paging.
+const PAGES_MAX: usize = 1_000;
+pub(crate) const API: &str = "resourcegroupstaggingapi";
+
+pub(crate) struct Source {
+    pub(crate) service: &'static str,
+    /// Operations, with the paths of the ARNs in their answers.
+    lists: &'static [(&'static str, &'static str)],
+    /// The name of a page's token in answers, and in requests.
+    token: [&'static str; 2],
+    /// The parameter that takes an ARN.
+    parameter: &'static str,
+    /// The operation that reads tags, and their path.
+    read: [&'static str; 2],
+    /// The operations that add and remove tags.
+    write: [&'static str; 2],
+    /// The names of a tag's key and value.
+    pair: [&'static str; 2],
+}
+
+#[rustfmt::skip]
+const RDS: Source = Source {
+    service: "rds",
+    lists: &[
+        ("DescribeDBInstances", "DBInstances.DBInstanceArn"),
+        ("DescribeDBClusters", "DBClusters.DBClusterArn"),
+        ("DescribeDBSnapshots", "DBSnapshots.DBSnapshotArn"),
+        ("DescribeDBClusterSnapshots", "DBClusterSnapshots.DBClusterSnapshotArn"),
+        ("DescribeDBClusterEndpoints", "DBClusterEndpoints.DBClusterEndpointArn"),
+        ("DescribeDBParameterGroups", "DBParameterGroups.DBParameterGroupArn"),
+        ("DescribeDBClusterParameterGroups", "DBClusterParameterGroups.DBClusterParameterGroupArn"),
+        ("DescribeDBSubnetGroups", "DBSubnetGroups.DBSubnetGroupArn"),
+        ("DescribeOptionGroups", "OptionGroupsList.OptionGroupArn"),
+        ("DescribeEventSubscriptions", "EventSubscriptionsList.EventSubscriptionArn"),
+    ],
+    token: ["Marker"; 2],
+    parameter: "ResourceName",
+    read: ["ListTagsForResource", "TagList.Tag"],
+    write: ["AddTagsToResource", "RemoveTagsFromResource"],
+    pair: ["Key", "Value"],
+};
+
+const SECRETS: Source = Source {
+    service: "secretsmanager",
+    lists: &[("ListSecrets", "SecretList.ARN")],
+    token: ["NextToken"; 2],
+    parameter: "SecretId",
+    read: ["DescribeSecret", "Tags"],
+    write: ["TagResource", "UntagResource"],
+    ..RDS
+};
+
+pub(crate) const SOURCES: &[Source] = &[
+    RDS,
+    SECRETS,
+    Source {
+        service: "elasticache",
+        lists: &[
+            ("DescribeCacheClusters", "CacheClusters.ARN"),
+            ("DescribeReplicationGroups", "ReplicationGroups.ARN"),
+            ("DescribeSnapshots", "Snapshots.ARN"),
+            ("DescribeCacheParameterGroups", "CacheParameterGroups.ARN"),
+            ("DescribeCacheSubnetGroups", "CacheSubnetGroups.ARN"),
+            ("DescribeUsers", "Users.ARN"),
+            ("DescribeUserGroups", "UserGroups.ARN"),
+        ],
+        ..RDS
+    },
+    Source {
+        service: "elasticache",
+        lists: &[
+            ("DescribeServerlessCaches", "ServerlessCaches.ARN"),
+            (
+                "DescribeServerlessCacheSnapshots",
+                "ServerlessCacheSnapshots.ARN",
+            ),
+        ],
+        token: ["NextToken"; 2],
+        ..RDS
+    },
+    Source {
+        service: "dynamodb",
+        lists: &[("ListTables", "TableNames")],
+        token: ["LastEvaluatedTableName", "ExclusiveStartTableName"],
+        parameter: "ResourceArn",
+        read: ["ListTagsOfResource", "Tags"],
+        ..SECRETS
+    },
+    Source {
+        service: "cloudwatch",
+        lists: &[("DescribeAlarms", "MetricAlarms.AlarmArn")],
+        parameter: "ResourceARN",
+        read: ["ListTagsForResource", "Tags.member"],
+        ..SECRETS
+    },
+    Source {
+        service: "kms",
+        lists: &[("ListKeys", "Keys.KeyArn")],
+        token: ["NextMarker", "Marker"],
+        parameter: "KeyId",
+        read: ["ListResourceTags", "Tags"],
+        pair: ["TagKey", "TagValue"],
+        ..SECRETS
+    },
+];
+
+async fn pages(
+    client: &Client,
+    api: &str,
+    operation: &str,
+    mut input: Value,
+    token: [&str; 2],
+) -> Result<Value, ApiError> {
+    let mut all = Vec::new();
+    while all.len() < PAGES_MAX {
+        let page = client.call(api, operation, &input).await?;
+        input[token[1]] = text(&page, token[0]).into();
+        all.push(page);
+        if input[token[1]] == "" {
+            return Ok(all.into());
+        }
+    }
+    Err(
+        quorate_wire::access::unavailable(format!("{operation} has more than {PAGES_MAX} pages."))
+            .into(),
+    )
+}
+
+fn tag_map(tree: &Value, path: &str, [key, value]: [&str; 2]) -> TagMap {
+    at(tree, path)
+        .into_iter()
+        .map(|tag| (text(tag, key), text(tag, value)))
+        .collect()
+}
+
+/// The tags of the forwarded endpoint's resources, by ARN.
+pub(crate) async fn forwarded(
+    client: &Client,
+    types: &[String],
+) -> Result<BTreeMap<String, TagMap>, ApiError> {
+    let all = pages(
+        &client.routed(Route::Forwarded),
+        API,
+        "GetResources",
+        json!({ "ResourceTypeFilters": types }),
+        ["PaginationToken"; 2],
+    )
+    .await?;
+    Ok(at(&all, "ResourceTagMappingList")
+        .into_iter()
+        .map(|it| (text(it, "ResourceARN"), tag_map(it, "Tags", RDS.pair)))
+        .collect())
+}
+
+impl Source {
+    pub(crate) async fn arns(&self, client: &Client) -> Result<Vec<String>, ApiError> {
+        let mut all = Vec::new();
+        for (operation, path) in self.lists {
+            all.extend(texts(
+                &pages(client, self.service, operation, json!({}), self.token).await?,
+                path,
+            ));
+        }
+        if self.service == "dynamodb" {
+            all.iter_mut()
+                .for_each(|name| *name = client.arn(self.service, format!("table/{name}")));
+        }
+        Ok(all)
+    }
+
+    /// Empty for a resource that has just gone, or that cannot have tags.
+    pub(crate) async fn tags(&self, client: &Client, arn: &str) -> Result<TagMap, ApiError> {
+        match pages(
+            client,
+            self.service,
+            self.read[0],
+            json!({ self.parameter: arn }),
+            ["NextToken"; 2],
+        )
+        .await
+        {
+            Err(error) if !error.is_transient() => Ok(TagMap::new()),
+            answer => Ok(tag_map(&answer?, self.read[1], self.pair)),
+        }
+    }
+
+    pub(crate) async fn change(
+        &self,
+        client: &Client,
+        arn: &str,
+        added: &TagMap,
+        removed: &[String],
+    ) -> Result<Value, ApiError> {
+        if added.is_empty() {
+            return client
+                .call(
+                    self.service,
+                    self.write[1],
+                    &json!({ self.parameter: arn, "TagKeys": removed }),
+                )
+                .await;
+        }
+        let tags = Vec::from_iter(added.iter().map(|(key, value)| {
+            Value::from_iter(self.pair.into_iter().zip([key.as_str(), value]))
+        }));
+        client
+            .call(
+                self.service,
+                self.write[0],
+                &json!({ self.parameter: arn, "Tags": tags }),
+            )
+            .await
+    }
+}
