@@ -53,4 +53,4 @@ judge: build roots prefixes $(VENV)/ready ## Play SQL on each engine and compare
 
 permissions: build $(VENV)/ready ## Play generated calls as users with one Deny each, and check that it holds (SEEDS=200 FROM=1).
 	QUORATE_BIN=$(abspath $(TARGET))/debug/quorate PYTHONPATH=tests scripts/in-memory $(PYTHON) -m permissions \
-		$(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--first $(FROM)) $(if $(TRACE),--trace)
+		$(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--first $(FROM)) $(if $(TRACE),--trace) $(ARGS)

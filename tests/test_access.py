@@ -31,7 +31,7 @@ MEMBERS = {
     **SCALED,
     **TEMPLATE,
     **SELECT,
-    **dict.fromkeys(["id", "experimentId", "resourceArn", "secretArn", "resourceType"], "some"),
+    **dict.fromkeys(["id", "experimentId", "resourceArn", "secretArn", "resourceType", "UUID", "Resource"], "some"),
     "actions": {"pause": wait("PT1S")},
     "Statements": [SELECT],
     "TransactStatements": [SELECT],

@@ -213,7 +213,7 @@ def memory_mib(pid):
 
 
 def test_operations_that_are_none(region, api):
-    for operation in ("DoSomething", "", "DescribeStream", "ListContributorInsights", "getitem"):
+    for operation in ("DoSomething", "", "DescribeStream", "getitem"):
         answer = post(region, operation, {})
         assert (answer[0], json.loads(answer[2])) == (
             400,

@@ -1,4 +1,4 @@
-"""The four applications in `examples/` keep their invariants through the death of a zone, and leave nothing behind."""
+"""The applications in `examples/` keep their invariants through the death of a zone, and leave nothing behind."""
 
 import os
 import subprocess
@@ -9,6 +9,7 @@ import pytest
 
 from harness.aws import PASSWORD, client
 from harness.poll import until
+from harness.ports import free_port
 from harness.region import ROOT
 
 pytestmark = pytest.mark.rotates(2, "follows whole guides")
@@ -54,6 +55,14 @@ def test_an_example_keeps_its_invariants_when_a_zone_dies(region, whole, name):
     (restarted,) = (zone for zone in before if after[zone] != before[zone])
     assert f"killed {restarted}" in ran.stdout and all(after.values())
     until(lambda: not resources(region), 60, "the example's resources are gone")
+
+
+def test_each_order_invokes_the_function_when_a_zone_dies(make_region):
+    port = free_port()
+    own = make_region(**{"forward.lambda.url": f"http://127.0.0.1:{port}"})
+    own.start()
+    ran = python(own, "triggers.py", str(port))
+    assert (ran.returncode, ran.stdout.count("held: ")) == (0, 2), ran.stdout + ran.stderr
 
 
 def test_a_broken_invariant_ends_an_example_with_status_1(region):

@@ -15,7 +15,7 @@ from permissions.denies import DENIES, ByArn, ByAttribute, ByKey, ByLeadingKey, 
 from permissions.operations import offered, words
 from permissions.player import Player
 from permissions.workload import draw_seed, drawer
-from permissions.world import SETTINGS, World
+from permissions.world import World, settings
 
 pytestmark = pytest.mark.rotates(2, "two regions with every kind of resource")
 needs_no_region = pytest.mark.always("needs no region")
@@ -28,7 +28,8 @@ WITHOUT_RESOURCE = words("""
     DescribeOrderableDBInstanceOptions GenerateRandom GetAction GetCallerIdentity GetMetricData GetMetricStatistics
     GetSessionToken GetTargetResourceType ListActions ListExperimentTemplates ListGlobalTables ListGroups ListKeys
     ListMetrics ListPolicies ListRoles ListSecrets ListTables ListTargetResourceTypes ListUsers ListVirtualMFADevices
-    LookupEvents PutMetricData SimulateCustomPolicy
+    LookupEvents PutMetricData SimulateCustomPolicy GetTagKeys GetTagValues ListExports ListImports ListStacks
+    ValidateTemplate
 """)
 
 
@@ -129,7 +130,7 @@ def test_the_checker_names_a_change_and_the_call_that_made_it():
 
 @pytest.fixture(scope="module")
 def player(make_region):
-    region = make_region(REGIONS, **SETTINGS)
+    region = make_region(REGIONS, **settings())
     region.start()
     return Player(World(region))
 

@@ -1,6 +1,7 @@
 """`make permissions`: plays seeds in two regions, and prints each finding and the coverage."""
 
 import argparse
+import contextlib
 import os
 import signal
 import sys
@@ -12,8 +13,9 @@ from harness.region import Region
 from .calls import REGIONS
 from .coverage import Coverage
 from .denies import draw_deny
+from .hosts import linked_hosts
 from .player import Player
-from .world import SETTINGS, World
+from .world import World, settings
 
 # Keys, secrets and IAM's entities are left behind, and a region has quotas for them.
 SEEDS_OF_A_WORLD_MAX = 200
@@ -26,21 +28,34 @@ def parse():
     parser.add_argument("--seeds", type=int, default=200, help="how many seeds to play")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--trace", action="store_true", help="print every call")
+    parser.add_argument("--hosts", action="store_true", help="put each region on three hosts; as root")
+    parser.add_argument("--bystanders", type=int, default=0, help="further resources of each kind without an engine")
     asked = parser.parse_args()
     if min(asked.seeds, asked.first) < 1:
         parser.error("--seeds and --first must be at least 1")
     return asked
 
 
-def play(seeds, coverage, traces):
-    """Plays seeds in a new world, and returns those with findings."""
-    region, failed = Region(REGIONS, window_hour_utc=far_hour(), **SETTINGS), []
+@contextlib.contextmanager
+def one_machine(settings):
+    region = Region(REGIONS, **settings)
     try:
         region.start()
-        player = Player(World(region), coverage)
+        yield region
+    finally:
+        region.close(keep=bool(os.environ.get("QUORATE_KEEP")))
+
+
+def play(region, seeds, coverage, asked):
+    """Plays seeds in a new world, and returns those with findings."""
+    failed = []
+    try:
+        world = World(region, region.archive if asked.hosts else None)
+        world.add_bystanders(asked.bystanders)
+        player = Player(world, coverage)
         for seed in seeds:
             began = time.monotonic()
-            findings = player.play(seed, print) if traces else player.play(seed)
+            findings = player.play(seed, print) if asked.trace else player.play(seed)
             if findings:
                 findings += player.changes(patience_s=0)
             elif seed % COMPARE_EVERY == 0 or seed == seeds[-1]:
@@ -52,8 +67,6 @@ def play(seeds, coverage, traces):
     except Exception:
         print(region.log_tail(), file=sys.stderr)
         raise
-    finally:
-        region.close(keep=bool(os.environ.get("QUORATE_KEEP")))
     return failed
 
 
@@ -62,7 +75,8 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("told to end"))
     seeds, coverage, failed = range(asked.first, asked.first + asked.seeds), Coverage(), []
     for start in range(0, len(seeds), SEEDS_OF_A_WORLD_MAX):
-        failed += play(seeds[start : start + SEEDS_OF_A_WORLD_MAX], coverage, asked.trace)
+        with (linked_hosts if asked.hosts else one_machine)(settings() | {"window_hour_utc": far_hour()}) as region:
+            failed += play(region, seeds[start : start + SEEDS_OF_A_WORLD_MAX], coverage, asked)
     print(coverage)
     print(f"{len(seeds) - len(failed)} seeds passed and {len(failed)} failed, in {time.monotonic() - began:.0f} s")
     if failed:

@@ -41,6 +41,8 @@ class Step:
             errors.append(f"{job['FailureCode']}: {job.get('FailureMessage')}")
         if (state := answer.get("experiment", {}).get("state", {})).get("status") == "failed":
             errors.append(f"failed: {state['reason']}")
+        errors += [f"{it['ErrorCode']}: {it['ErrorMessage']}" for it in answer.get("FailedResourcesMap", {}).values()]
+        errors += [it["StackStatusReason"] for it in answer.get("Stacks", []) if "ROLLBACK" in it["StackStatus"]]
         return "; ".join(errors)
 
     @property

@@ -74,6 +74,8 @@ KINDS = {
     "alarm": Kind("cloudwatch", small.alarm),
     "template": Kind("fis", small.template, "DeleteExperimentTemplate"),
     "experiment": Kind("fis", small.experiment),
+    "stack": Kind("cloudformation", small.stack),
+    "mapping": Kind("lambda", small.mapping),
     "policy": _entity(small.managed_policy),
     "user": _entity(small.user),
     "team": _entity(small.team, is_tagged=False),

@@ -5,8 +5,9 @@ import json
 from harness.access import allow, arn, policy
 from harness.aws import PASSWORD
 from harness.fis import ENDED, ROLE
+from harness.stacks import body, resource
 
-from .values import ALARM, HARMLESS, ROOT, TEMPLATE, TRUST
+from .values import ALARM, HARMLESS, INERT, MAPPING, ROOT, TEMPLATE, TRUST
 
 # Both tenants' clusters have this account, so only a policy keeps a secret from the other cluster.
 LOGIN = "clerk"
@@ -40,7 +41,8 @@ def secret(site):
     value = json.dumps({"username": LOGIN, "password": PASSWORD, "note": site.marker})
     api = site.api("secretsmanager")
     made = api.create_secret(Name=site.name, SecretString=value, KmsKeyId=site.of("key", "arn"), Tags=site.tags)
-    return _of_secret(made) | {"version": made["VersionId"]}
+    copy = resource("SecretsManager::Secret", SecretString="{{resolve:secretsmanager:" + made["ARN"] + "}}")
+    return _of_secret(made) | {"version": made["VersionId"], "copying-stack": body({"Copy": copy})}
 
 
 def master_secret(site):
@@ -66,6 +68,25 @@ def experiment(site):
     made = api.start_experiment(experimentTemplateId=site.of("template"), tags=site.tag_map)["experiment"]
     site.wait(lambda: has_ended(api, made["id"]))
     return {"name": made["id"], "arn": made["arn"]}
+
+
+def is_deployed(api, name):
+    return api.describe_stacks(StackName=name)["Stacks"][0]["StackStatus"].endswith(("COMPLETE", "FAILED"))
+
+
+def stack(site):
+    api, named = site.api("cloudformation"), {"StackName": site.name}
+    made = api.create_stack(**named, TemplateBody=body(INERT, Metadata=site.marker), Tags=site.tags)
+    site.wait(lambda: is_deployed(api, site.name))
+    change_set = api.create_change_set(**named, ChangeSetName="next", TemplateBody=body(INERT))
+    (part,) = api.describe_stack_resources(**named)["StackResources"]
+    return {"arn": made["StackId"], "change-set": change_set["Id"], "part": part["PhysicalResourceId"]}
+
+
+def mapping(site):
+    source = {"EventSourceArn": site.of("stream", "arn"), "FunctionName": site.name}
+    made = site.api("lambda").create_event_source_mapping(**source, **MAPPING, Tags=site.tag_map)
+    return {"name": made["UUID"], "arn": made["EventSourceMappingArn"]}
 
 
 def managed_policy(site):

@@ -117,6 +117,12 @@ def experiment(rng, tenant):
     return Call("fis", operation, aim.region, arguments, aim, Trait.DEFERRED | Trait.SLOW)
 
 
+def dynamic_reference(rng, tenant):
+    aim = _aim(rng, tenant, "secret", ("copying-stack",))
+    arguments = {"StackName": Fresh("stack"), "TemplateBody": aim}
+    return Call("cloudformation", "CreateStack", aim.region, arguments, aim, Trait.DEFERRED | Trait.USES_DATA)
+
+
 def page(rng, tenant, name):
     aim = Ref(rng.choice(["db", "cluster"]), tenant, EAST)
     question = {"backups": [EAST, aim], "logs": f"{EAST}{rng.choice('abc')}-1", "watch": None}[name]
@@ -134,4 +140,5 @@ NESTED = [
     scale,
     schedule,
     experiment,
+    dynamic_reference,
 ]

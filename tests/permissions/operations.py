@@ -7,6 +7,7 @@ from harness.models import DOCS, model
 
 SERVICES = {
     "Application Auto Scaling": "application-autoscaling",
+    "CloudFormation": "cloudformation",
     "CloudTrail": "cloudtrail",
     "CloudWatch": "cloudwatch",
     "DynamoDB": "dynamodb",
@@ -15,8 +16,10 @@ SERVICES = {
     "FIS": "fis",
     "IAM": "iam",
     "KMS": "kms",
+    "Lambda": "lambda",
     "RDS": "rds",
     "RDS Data API": "rds-data",
+    "Resource Groups Tagging API": "resourcegroupstaggingapi",
     "Secrets Manager": "secretsmanager",
     "STS": "sts",
 }

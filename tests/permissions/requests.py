@@ -14,13 +14,13 @@ from .values import EXTRAS, VALUES, Part, sample
 # Later calls could not use the resource, so the user's own is a spare one.
 _DESTROYS = re.compile(
     r"Delete|Deregister|Detach|RemoveUser|Update(User|Group|Alias|Secret)$|PutSecretValue|DisableKey$"
-    r"|ScheduleKeyDeletion|Re(tire|voke)Grant|\w+ShardConfiguration|IncreaseReplicaCount"
+    r"|ScheduleKeyDeletion|Re(tire|voke)Grant|\w+ShardConfiguration|IncreaseReplicaCount|UpdateStack|\w+teChangeSet"
 )
 _COPIES = re.compile(r"Restore(?!Secret)|Copy|Export|Create\w+ReadReplica|Start\w+Replication")
 _USES_DATA = words("""
     GetRecords GetSecretValue PutSecretValue UpdateSecret secretArn ReplicationSourceIdentifier SnapshotArnsToRestore
     CreateCacheCluster.SnapshotName CreateReplicationGroup.SnapshotName
-    CreateReplicationGroup.ServerlessCacheSnapshotName
+    CreateReplicationGroup.ServerlessCacheSnapshotName CreateEventSourceMapping EnableKinesisStreamingDestination
 """)
 _SLOW = re.compile(r"RestoreTable|ExportTable|Reboot|Failover|TestFailover|St(op|art)DB|Create\w*Snapshot")
 

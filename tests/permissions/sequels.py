@@ -9,7 +9,7 @@ from harness.poll import until
 from .calls import THEIRS, Fresh, Trait
 from .make_caches import available
 from .make_databases import status
-from .make_small import has_ended
+from .make_small import has_ended, is_deployed
 from .make_tables import exported_data, import_of, is_backed_up, is_imported
 from .nested import start_of
 from .operations import by_word, members
@@ -35,6 +35,16 @@ def table_updated(run, asked, answer):
             run.admin().update_table(TableName=name, ReplicaUpdates=[{"Delete": {"RegionName": region}}])
             wait_gone(run.admin(region), name, READY_S)
             wait_active(run.admin(), name, READY_S)
+
+
+def deployed(run, _, answer):
+    until(lambda: is_deployed(run.admin(), answer["StackId"]), READY_S, "the stack settles")
+    run.then("DescribeStacks", {"StackName": answer["StackId"]})
+    run.admin().delete_stack(StackName=answer["StackId"])
+
+
+def mapped(run, _, answer):
+    run.admin().delete_event_source_mapping(UUID=answer["UUID"])
 
 
 def backed_up(run, _, answer):
@@ -126,6 +136,9 @@ SEQUELS = by_word(
     {
         "RestoreTableFromBackup RestoreTableToPointInTime": restored,
         "UpdateTable": table_updated,
+        "CreateStack": deployed,
+        "CreateEventSourceMapping": mapped,
+        "EnableKinesisStreamingDestination": undone_by("DisableKinesisStreamingDestination"),
         "CreateBackup": backed_up,
         "ExportTableToPointInTime": exported,
         "ImportTable": imported,

@@ -39,6 +39,15 @@ _SLOTS = {
         "ResourceId ResourceIds": by("scalable", "target"),
         "ResourceARN": by("arn", "target"),
     },
+    "cloudformation": {
+        "StackName": Slot(("stack",), ("name", "arn")),
+        "CreateStack.StackName": new("stack"),
+        "ChangeSetName": by("change-set", "stack"),
+        "CreateChangeSet.ChangeSetName": None,
+        "PhysicalResourceId": by("part", "stack"),
+    },
+    "lambda": {"UUID": by("name", "mapping"), "Resource": by("arn", "mapping"), "EventSourceArn": by("arn", "stream")},
+    "resourcegroupstaggingapi": {"ResourceARNList": by("arn", "table", "pg", "cache-pg", "secret", "alarm", "key")},
     "cloudwatch": {"AlarmName AlarmNames": by("name", "alarm"), "ResourceARN": by("arn", "alarm")},
     "dynamodb": {
         "TableName SourceTableName GlobalTableName": TABLE,
@@ -175,7 +184,7 @@ CROSSING = words("""
 # Lists whose members only narrow them.
 FILTERS = words("""
     DescribeScalableTargets DescribeScalingActivities DescribeScalingPolicies DescribeScheduledActions
-    DescribeEvents ListBackups ListStreams ListExperiments ListAliases
+    DescribeEvents ListBackups ListStreams ListExperiments ListAliases GetResources ListEventSourceMappings
     DescribeDBSnapshots.DBInstanceIdentifier DescribeDBSnapshots.DbiResourceId
     DescribeDBClusterSnapshots.DBClusterIdentifier DescribeDBClusterSnapshots.DbClusterResourceId
     DescribeSnapshots.ReplicationGroupId DescribeSnapshots.CacheClusterId
@@ -196,7 +205,7 @@ NO_SLOTS = words(
     """BackupName CreateGrant.Name CreateUser.UserName ExclusiveStartBackupArn ExclusiveStartGlobalTableName
     ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName FinalDBSnapshotIdentifier
     FinalSnapshotIdentifier FinalSnapshotName NewDBClusterIdentifier NewDBInstanceIdentifier NewGroupName NewUserName
-    RoleSessionName """
+    RoleSessionName CreateChangeSet.ChangeSetName ExportName LogicalResourceId """
     # Words.
     """ActionNames AttributeName CallerArn CharacterSetName EngineName ExpressionAttributeNames ExternalId FeatureName
     GetAction.id MetricName NcharCharacterSetName PolicyArns RegionName ResourceArns ServiceName SourceIdentifier
@@ -208,7 +217,7 @@ NO_SLOTS = words(
     GlobalReplicationGroupId GlobalTableSourceArn MonitoringRoleArn NotificationTopicArn ParentsOfAlarmName
     PerformanceInsightsKMSKeyId PreferredOutpostArn PreferredOutpostArns RoleARN RoleArn roleArn RotationLambdaARN
     S3BucketName S3SseKmsKeyId SecurityGroupIds SnapshotArns SnsTopicArn SubnetIds TdeCredentialArn
-    VpcSecurityGroupIds XksKeyId"""
+    VpcSecurityGroupIds XksKeyId FunctionName KMSKeyArn NotificationARNs StackSetName StreamArn"""
 )
 _LIKE_A_SLOT = re.compile(r"(Name|Id|^id|Identifier|Arn|ARN)s?(To[A-Z]\w+)?$")
 

@@ -6,6 +6,7 @@ from harness.access import ACCOUNT, allow, policy
 from harness.aws import MASTER, PASSWORD
 from harness.dynamodb import definitions, keys
 from harness.fis import ROLE, wait
+from harness.stacks import body, resource
 
 from .calls import BUCKET, EAST, MINE, WEST, Ref
 from .operations import by_word
@@ -24,6 +25,8 @@ HARMLESS = policy(allow("dynamodb:DescribeLimits"))
 TRUST = policy(allow("sts:AssumeRole", None, Principal=ROOT))
 SUBNETS = ["subnet-a", "subnet-b"]
 TOPIC = f"arn:aws:sns:{EAST}:{ACCOUNT}:pager"
+INERT = {"some": resource("CloudFormation::WaitConditionHandle")}
+MAPPING = {"StartingPosition": "LATEST", "Enabled": False}
 CLASS = {"DBInstanceClass": "db.t3.micro"}
 INSTANCE = {**CLASS, "Engine": "postgres", "AllocatedStorage": 20, "MasterUsername": MASTER}
 AURORA = {"Engine": "aurora-postgresql"}
@@ -73,6 +76,7 @@ _VALUES = {
         "MetricDataQueries": [{"Id": "some", "MetricStat": _METRIC}],
     },
     "dynamodb": {
+        "StreamArn": f"arn:aws:kinesis:{EAST}:{ACCOUNT}:stream/some",
         "S3Bucket": BUCKET,
         "ReplicationGroup": [{"RegionName": WEST}],
         "Policy": policy(allow("dynamodb:GetItem", Principal=ROOT)),
@@ -122,6 +126,8 @@ VALUES = {service: by_word(table) for service, table in _VALUES.items()}
 
 # Optional members without which an operation fails or does nothing.
 _EXTRAS = {
+    "cloudformation": {"CreateStack UpdateStack CreateChangeSet ValidateTemplate": {"TemplateBody": body(INERT)}},
+    "lambda": {"CreateEventSourceMapping": MAPPING},
     "application-autoscaling": {
         "RegisterScalableTarget": UNITS,
         "PutScalingPolicy": TRACKING,

@@ -4,8 +4,10 @@ import itertools
 import threading
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 from harness.access import allow, policy
+from harness.ports import free_port
 
 from . import faults
 from .caller import Caller
@@ -14,15 +16,20 @@ from .kinds import KINDS, refs_of
 from .site import Site
 
 BUILDERS = 4
-# A trial restore of each new backup would only take processors.
-SETTINGS = {"backup_trial_every_ms": 0}
+BYSTANDERS = ("key", "table", "pg", "subgrp", "cache-user", "secret", "alarm", "stack", "policy", "user", "role")
+
+
+def settings():
+    """Trial restores would only take processors. Mappings and destinations need an endpoint, which need not answer."""
+    nowhere = f"http://127.0.0.1:{free_port()}"
+    return {"backup_trial_every_ms": 0, "forward.lambda.url": nowhere, "forward.kinesis.url": nowhere}
 
 
 class World:
-    def __init__(self, region):
+    def __init__(self, region, archive=None):
         """Fills a running installation of `REGIONS`."""
         self.region, self.admin = region, Caller(region)
-        self.bucket = region.data / "archive" / "buckets" / BUCKET
+        self.bucket = (archive or region.data / "archive") / "buckets" / BUCKET
         self._made, self._users = {}, {}
         self._locks, self._numbers = defaultdict(threading.Lock), itertools.count(1)
         self.bucket.mkdir(parents=True)
@@ -30,6 +37,13 @@ class World:
         region.ca_file()
         with ThreadPoolExecutor(BUILDERS) as pool:
             list(pool.map(self.spellings, refs_of(MINE, THEIRS)))
+
+    def add_bystanders(self, count):
+        def make(ref):
+            KINDS[ref.kind].make(Site(self, replace(ref, tenant=SPARE), self.fresh_name(ref.kind)))
+
+        with ThreadPoolExecutor(BUILDERS) as pool:
+            list(pool.map(make, [ref for ref in refs_of(THEIRS) if ref.kind in BYSTANDERS] * count))
 
     def fresh_name(self, kind):
         return f"{'alias/' if kind == 'alias' else ''}{SPARE}-{next(self._numbers)}"

@@ -1,0 +1,143 @@
+"""Event source mappings, against a server that stands for Lambda and SNS."""
+
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs
+
+import pytest
+
+from harness.access import User, allow, arn, denied
+from harness.aws import client
+from harness.dynamodb import dynamodb, eventually, make_table, put
+from harness.poll import until
+from harness.streams import StreamReader
+
+pytestmark = pytest.mark.rotates(1, "details of streams, beyond the main path")
+
+handlers, published = {}, []
+
+
+class Receiver(BaseHTTPRequestHandler):
+    def do_POST(self):
+        sent, answer = self.rfile.read(int(self.headers["Content-Length"])).decode(), None
+        self.send_response(200)
+        if self.path == "/":
+            published.append(json.loads(parse_qs(sent)["Message"][0]))
+        elif (answer := handlers[self.path.split("/")[3]](json.loads(sent)["Records"])) == "error":
+            self.send_header("X-Amz-Function-Error", "Unhandled")
+        self.end_headers()
+        self.wfile.write(json.dumps(answer).encode())
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    with ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        url = f"http://127.0.0.1:{server.server_port}"
+        made = make_region(dynamodb_split_bytes=65_536, **{"forward.lambda.url": url, "forward.sns.url": url})
+        made.start()
+        yield made
+        server.shutdown()
+
+
+def stream_with(region, name, keys=""):
+    api = dynamodb(region)
+    made = make_table(api, name, StreamSpecification={"StreamEnabled": True, "StreamViewType": "NEW_IMAGE"})
+    for key in keys:
+        put(api, name, key)
+    return made["LatestStreamArn"]
+
+
+def key_of(record):
+    return record["dynamodb"]["Keys"]["pk"]["S"]
+
+
+def connect(region, stream, answer=lambda records: None, **settings):
+    """The mapping's UUID, and the list that gets each batch's keys."""
+    name, batches = stream.split("/")[1], []
+
+    def handle(records):
+        batches.append("".join(map(key_of, records)))
+        return answer(records)
+
+    handlers[name] = handle
+    asked = {"EventSourceArn": stream, "FunctionName": name, "StartingPosition": "TRIM_HORIZON"} | settings
+    return client(region, "lambda").create_event_source_mapping(**asked)["UUID"], batches
+
+
+def test_a_window_gathers_the_later_records_that_pass_the_filter(region):
+    pattern = json.dumps({"dynamodb": {"Keys": {"pk": {"S": [{"anything-but": "x"}]}}}})
+    settings = {"FilterCriteria": {"Filters": [{"Pattern": pattern}]}, "MaximumBatchingWindowInSeconds": 300}
+    _, batches = connect(region, stream_with(region, "window", "a"), StartingPosition="LATEST", BatchSize=2, **settings)
+    for key in "bxcde":
+        put(dynamodb(region), "window", key)
+    eventually(lambda: batches, ["bc", "de"], "the batches")
+
+
+def test_bisecting_isolates_a_bad_record_and_reports_it(region):
+    _, batches = connect(
+        region,
+        stream_with(region, "bisect", "abcd"),
+        lambda records: "b" in map(key_of, records) and "error",
+        BisectBatchOnFunctionError=True,
+        MaximumRetryAttempts=1,
+        DestinationConfig={"OnFailure": {"Destination": arn("sns", "dead")}},
+    )
+    eventually(lambda: batches, ["abcd", "ab", "a", "b", "b", "cd"], "the batches")
+    (report,) = published
+    assert (report["requestContext"]["condition"], report["DDBStreamBatchInfo"]["batchSize"]) == (
+        "RetryAttemptsExhausted",
+        1,
+    )
+
+
+def test_a_partial_failure_is_retried_from_its_record(region):
+    def answer(records):
+        return {"batchItemFailures": [{"itemIdentifier": it["dynamodb"]["SequenceNumber"]} for it in records[2:3]]}
+
+    _, batches = connect(
+        region, stream_with(region, "partial", "abcd"), answer, FunctionResponseTypes=["ReportBatchItemFailures"]
+    )
+    eventually(lambda: batches, ["abcd", "cd"], "the batches")
+
+
+def test_a_mapping_goes_on_from_its_checkpoint(region):
+    functions = client(region, "lambda")
+    uuid, batches = connect(region, stream_with(region, "paused", "a"))
+    eventually(lambda: functions.get_event_source_mapping(UUID=uuid)["LastProcessingResult"], "OK", "the result")
+    functions.update_event_source_mapping(UUID=uuid, Enabled=False)
+    for key in "bc":
+        put(dynamodb(region), "paused", key)
+    functions.update_event_source_mapping(UUID=uuid, Enabled=True)
+    eventually(lambda: batches, ["a", "bc"], "the batches")
+
+
+def test_a_mapping_needs_the_permission_to_read_its_stream(region):
+    create = User(region, allow("lambda:*")).api("lambda").create_event_source_mapping
+    assert "dynamodb:GetRecords" in denied(create, EventSourceArn=stream_with(region, "secret"), FunctionName="mine")
+
+
+def test_each_keys_records_come_in_order_through_splits_and_kills(region):
+    stream, seen, rounds = stream_with(region, "ordered"), {}, 6
+    api, keys = dynamodb(region), [f"k{n}" for n in range(40)]
+
+    def note(records):
+        for record in records:
+            seen.setdefault(key_of(record), []).append(int(record["dynamodb"]["NewImage"]["n"]["S"]))
+
+    connect(region, stream, note, ParallelizationFactor=3, BatchSize=7)
+    for number in range(rounds):
+        for key in keys:
+            put(api, "ordered", key, n=str(number), padding="x" * 4_000)
+        if number == 1:
+            until(lambda: len(StreamReader(region, stream).shards()) > 1, 90, "the table splits")
+            region.zone("kill", "us-east-1a")
+        if number == 3:
+            region.kill()
+            region.start()
+    wanted = {key: list(range(rounds)) for key in keys}
+    eventually(lambda: {key: list(dict.fromkeys(seen.get(key, []))) for key in keys}, wanted, "first deliveries", 90)
