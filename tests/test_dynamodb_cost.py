@@ -48,6 +48,11 @@ def traced(region, work):
 
 
 def cost_of(region, request):
+    """The calmest of three samples: a node that finds its peers slow opens many connections to test for loss."""
+    return min((sample(region, request) for _ in range(3)), key=lambda cost: abs(cost["connect"]))
+
+
+def sample(region, request):
     """Calls for each request, less those of an idle region."""
     idle, idle_s = traced(region, lambda: time.sleep(IDLE_S))
     busy, busy_s = traced(region, lambda: [request(number) for number in range(REQUESTS)])
