@@ -1,4 +1,4 @@
-"""A stack with a table, its stream and a function: every order invokes the function while a zone dies.
+"""A stack with a table, its stream and a mapping: every order invokes a function while a zone dies.
 
 Quorate runs no functions, so this program is also the Lambda endpoint. README.md has the region's setting.
 """
