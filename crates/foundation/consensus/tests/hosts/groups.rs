@@ -146,20 +146,24 @@ async fn a_machine_behind_the_log_applies_from_its_mark() {
             > 0
     })
     .await;
-    trio.until_applied(2, "k34", "34").await;
-    let whole = trio.machines[2].state();
-    trio.crash(&mut world, 2).await;
-    let kept = trio.machines[2].state();
-    assert!(
-        kept.values.len() < whole.values.len(),
-        "the crash lost something"
-    );
-    assert!(!kept.values.is_empty(), "and not everything");
-    trio.restart(&mut world, 2).await;
-    trio.until_applied(2, "k34", "34").await;
-    let again = trio.machines[2].state();
-    assert_eq!(again.values, whole.values);
-    assert!(again.applies.values().all(|times| *times == 1), "{again:?}");
+    // A flush that runs late covers every entry. The next one is then ten entries away, so a further crash loses a write.
+    let mut lost = 0;
+    for n in 35..38 {
+        let (key, value) = (format!("k{n}"), n.to_string());
+        trio.write(&format!("{key}={value}")).await;
+        trio.until_applied(2, &key, &value).await;
+        let whole = trio.machines[2].state();
+        trio.crash(&mut world, 2).await;
+        let kept = trio.machines[2].state();
+        assert!(!kept.values.is_empty(), "the crash lost everything");
+        lost += whole.values.len() - kept.values.len();
+        trio.restart(&mut world, 2).await;
+        trio.until_applied(2, &key, &value).await;
+        let again = trio.machines[2].state();
+        assert_eq!(again.values, whole.values);
+        assert!(again.applies.values().all(|times| *times == 1), "{again:?}");
+    }
+    assert!(lost > 0, "no crash lost anything");
     world.stop().await;
 }
 
