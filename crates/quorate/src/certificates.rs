@@ -55,7 +55,13 @@ pub(crate) fn follow_regions(
     }
 }
 
-async fn renew(regions: Vec<GatewayRegion>, names: Vec<String>, door: DoorTls, every: Duration) {
+/// Installs a certificate with these names, and a new one after each period.
+pub(crate) async fn renew(
+    regions: Vec<GatewayRegion>,
+    names: Vec<String>,
+    door: DoorTls,
+    every: Duration,
+) {
     let mut patience = PATIENCE;
     loop {
         let (began, mut signers, mut has_warned) = (Instant::now(), &regions[..1], false);

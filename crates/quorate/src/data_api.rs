@@ -124,7 +124,7 @@ impl Directory for LiveDirectory {
 }
 
 /// `GetSecretValue` for the same caller.
-fn value_call(call: &Call, arn: &str) -> Call {
+pub(crate) fn value_call(call: &Call, arn: &str) -> Call {
     let mut headers = HeaderMap::new();
     headers.insert(
         "x-amz-target",

@@ -256,6 +256,14 @@ fn follow(
     );
 }
 
+fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<History>)]) {
+    for (region, history) in histories {
+        let (name, surveyor) = (region.name().clone(), region.surveyor());
+        let follows = metrics.clone();
+        tokio::spawn(follows.follow(name, region.remote.clone(), surveyor, history.clone()));
+    }
+}
+
 /// The services and the relays of some regions.
 pub(crate) struct Gateway {
     /// For the door's switch.
@@ -291,7 +299,6 @@ impl Gateway {
         let mut services = Services::default();
         for region in regions {
             services.add(region, config, &ports, &forwarder);
-            follow(region, &relay, door, config, stop);
         }
         let Services {
             rds,
@@ -314,11 +321,7 @@ impl Gateway {
         };
         let dynamodb = DynamoDbService::new(dynamodb);
         let metrics = Arc::new(Metrics::new(relay.clone(), dynamodb.counters()));
-        for (region, history) in &histories {
-            let (name, surveyor) = (region.name().clone(), region.surveyor());
-            let follows = metrics.clone();
-            tokio::spawn(follows.follow(name, region.remote.clone(), surveyor, history.clone()));
-        }
+        follow_metrics(&metrics, &histories);
         let mut services: Vec<Arc<dyn Service>> = vec![
             secrets,
             Arc::new(DataService::start(Box::new(directory))),
@@ -332,6 +335,10 @@ impl Gateway {
         let gate = crate::access::add_services(&mut services, regions, config);
         let clients =
             crate::outbound::add_services(&mut services, regions, config, &gate, &forwarder);
+        crate::proxies::start(&histories, &clients, config, &gate, &relay, stop)?;
+        regions
+            .iter()
+            .for_each(|region| follow(region, &relay, door, config, stop));
         let console = ConsoleConfig {
             site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
             services: services.clone(),

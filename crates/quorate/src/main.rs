@@ -34,6 +34,7 @@ mod open_files;
 mod outbound;
 mod owners;
 mod priority;
+mod proxies;
 mod resume;
 mod shutdown;
 mod table;

@@ -30,7 +30,12 @@ struct Router {
 
 impl Router {
     /// Looks the key up for each call, so that revoking it stops its stacks.
-    fn caller(&self, actor: &Actor, via: &str, call: &mut Call) -> Result<Caller, FrontDoorError> {
+    fn caller(
+        &self,
+        actor: &Actor,
+        via: &str,
+        call: &mut Call,
+    ) -> Result<Option<Caller>, FrontDoorError> {
         let directory = &self.gate.directory;
         let session = actor
             .role
@@ -38,6 +43,9 @@ impl Router {
             .map(|role| directory.service_session(role, via))
             .transpose()?
             .flatten();
+        if session.is_none() && actor.is_role_only {
+            return Ok(None);
+        }
         let (id, token) = session.map_or_else(
             || (actor.access_key.clone(), actor.token.clone()),
             |(id, token)| (id, Some(token)),
@@ -57,11 +65,11 @@ impl Router {
             );
         }
         call.access_key = id;
-        Ok(Caller {
+        Ok(Some(Caller {
             key: key.via(via),
             source: None,
             is_secure: true,
-        })
+        }))
     }
 }
 
@@ -82,7 +90,8 @@ impl Endpoints for Router {
                 .via
                 .as_ref()
                 .map(|via| self.caller(actor, via, &mut call))
-                .transpose()?;
+                .transpose()?
+                .flatten();
             let services: Option<Vec<_>> = self
                 .services
                 .get()

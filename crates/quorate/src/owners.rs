@@ -6,10 +6,14 @@ use std::sync::{Arc, Mutex};
 use quorate_base::{Arn, RegionName};
 use quorate_control::{Catalog, CatalogError, Link, Links, View};
 use quorate_neighbours::{Neighbour, offer};
+use quorate_rds::secrets::MasterPasswords;
 use quorate_region::transport::Router;
+use quorate_secrets::SecretsService;
+use quorate_wire::access::Depth;
 use quorate_wire::access::Lookup;
 use quorate_wire::access::{Need, Needs, Owners, unavailable};
 use quorate_wire::error::FrontDoorError;
+use quorate_wire::service::{Call, Service};
 
 /// A [`Need`] with a lookup; the answer is the needs that replace it.
 const COMPLETE: &str = "access.complete";
@@ -99,6 +103,9 @@ impl Owners for LinkedOwners {
                 .get(from)
                 .ok_or_else(|| unavailable(format!("This gateway does not serve {from}.")))?;
             match need.resource.parse::<Arn>() {
+                Ok(arn) if arn.service == "secretsmanager" => {
+                    secret_needs(catalog, from, &arn).await
+                }
                 Ok(arn) if arn.region != *from => {
                     self.ask(Neighbour::new(links, &arn.region), need).await
                 }
@@ -112,4 +119,30 @@ impl Owners for LinkedOwners {
             }
         })
     }
+}
+
+/// The needs of reading a secret, for a caller who hands it to a DB proxy.
+async fn secret_needs(
+    catalog: &Catalog,
+    region: &RegionName,
+    secret: &Arn,
+) -> Result<Vec<Need>, FrontDoorError> {
+    let service = SecretsService::new([(region.clone(), catalog.clone())], &MasterPasswords, false);
+    let blank = Call {
+        region: region.clone(),
+        account: secret.account.clone(),
+        access_key: String::new(),
+        request_id: String::new(),
+        method: http::Method::POST,
+        target: String::new(),
+        headers: Default::default(),
+        body: Default::default(),
+        decoded: Default::default(),
+    };
+    service
+        .needs(
+            &crate::data_api::value_call(&blank, &secret.to_string()),
+            Depth::Keys,
+        )
+        .await
 }

@@ -23,6 +23,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     ("quorate-mysql", &["quorate-base", "quorate-engines"]),
     ("quorate-images", &[]),
     ("quorate-cache-front", &[]),
+    ("quorate-proxy", &["quorate-base"]),
     (
         "quorate-volume",
         &[
@@ -184,6 +185,19 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
         &["quorate-base", "quorate-control", "quorate-engines"],
     ),
     ("quorate-data-api", &["quorate-wire"]),
+    (
+        "quorate-proxies",
+        &[
+            "quorate-base",
+            "quorate-control",
+            "quorate-metrics",
+            "quorate-proxy",
+            "quorate-rds",
+            "quorate-sdk",
+            "quorate-secrets",
+            "quorate-wire",
+        ],
+    ),
     (
         "quorate-fis",
         &[
@@ -396,6 +410,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
             "quorate-dynamodb",
             "quorate-elasticache",
             "quorate-data-api",
+            "quorate-proxies",
             "quorate-fis",
             "quorate-gateway",
             "quorate-console",

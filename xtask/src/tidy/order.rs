@@ -18,7 +18,8 @@ const ORDER: &[(&str, &str)] = &[
     ("fis", "world region catalogue verdict alarms template experiment targets run api"),
     ("iam", "error model managed account session directory short_way gate api"),
     ("kms", "access key names lock needs ciphertext controller api"),
-    ("rds", "catalogue model events logs packs effective withheld parameters decide clusters secrets regions controller agent recovery api"),
+    ("proxies", "site accounts routes host health metrics running region"),
+    ("rds", "catalogue model events logs packs effective withheld parameters decide clusters proxies secrets regions controller agent recovery api"),
     ("secrets", "schedule managed databases api controller"),
 ];
 

@@ -20,7 +20,6 @@ impl Unsupported {
 /// Of RDS and Aurora.
 #[rustfmt::skip]
 pub const RDS: Unsupported = Unsupported(&[
-    (&["DBProx"], "Connect to the database's own endpoint, which follows failovers."),
     (&["BlueGreen"], "Rehearse on a clone or a restored snapshot, then modify the database."),
     (&["GlobalCluster", "SwitchoverReadReplica"], "Create a read replica in the other region, and promote it."),
     (&["Backtrack", "Branch"], "Use RestoreDBClusterToPointInTime."),

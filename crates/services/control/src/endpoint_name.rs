@@ -9,11 +9,14 @@ pub const NAME_DOMAINS: [&str; 2] = ["rds.internal", "cache.internal"];
 const OWNER: &str = "quorate";
 
 /// Kinds of endpoints: how their ids in the catalog begin, what stands before the owner in their names, their domain.
-const KINDS: [(&str, &str, &str); 8] = [
+const KINDS: [(&str, &str, &str); 11] = [
     ("rds", "", NAME_DOMAINS[0]),
     ("rds-cluster", "cluster-", NAME_DOMAINS[0]),
     ("rds-cluster-ro", "cluster-ro-", NAME_DOMAINS[0]),
     ("rds-cluster-custom", "cluster-custom-", NAME_DOMAINS[0]),
+    ("rds-global", "global-", NAME_DOMAINS[0]),
+    ("rds-proxy", "proxy-", NAME_DOMAINS[0]),
+    ("rds-proxy-endpoint", "endpoint.proxy-", NAME_DOMAINS[0]),
     ("elasticache", "", NAME_DOMAINS[1]),
     ("elasticache-reader", "ro-", NAME_DOMAINS[1]),
     ("elasticache-cfg", "cfg.", NAME_DOMAINS[1]),

@@ -14,6 +14,7 @@ pub mod logs;
 pub mod model;
 pub mod packs;
 pub mod parameters;
+pub mod proxies;
 pub mod recovery;
 pub mod regions;
 pub mod secrets;

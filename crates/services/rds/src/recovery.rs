@@ -21,6 +21,7 @@ use crate::model::{
     Instance, InstanceBackup, MemberState, Order, Restore, Settings, Snapshot, SnapshotObject,
     SnapshotStatus, Status, Topology, name_told,
 };
+use crate::proxies::{Drain, ProxyGateway};
 
 /// Why a chain of log ends at a fork.
 pub const FORKED: &str = "the region went on from an earlier state";
@@ -41,6 +42,8 @@ impl Recoverable for Instances {
             EngineInquiry::TABLE,
             EngineParameters::TABLE,
             Event::TABLE,
+            Drain::TABLE,
+            ProxyGateway::TABLE,
         ]
     }
 

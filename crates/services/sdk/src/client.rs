@@ -23,6 +23,9 @@ pub struct Actor {
     pub token: Option<String>,
     /// A role whose permissions count in place of the key's, if Quorate has that role.
     pub role: Option<String>,
+    /// Whether there is no key. Without the role, the work then counts as authorized beforehand.
+    #[serde(skip)]
+    pub is_role_only: bool,
     /// The service that acts, for `aws:CalledVia`. None if the work was authorized beforehand, and is not checked again.
     pub via: Option<String>,
     /// Emulators build URLs from the host that the client called.
@@ -37,12 +40,24 @@ impl Actor {
             access_key: call.access_key.clone(),
             token: session_token(&call.target, &call.headers),
             role: None,
+            is_role_only: false,
             via: Some(service.to_owned()),
             host: call
                 .headers
                 .get(HOST)
                 .and_then(|host| host.to_str().ok())
                 .map(str::to_owned),
+        }
+    }
+
+    /// A service with a role, for work that its caller was authorized for.
+    pub fn of_role(role: &str, service: &str) -> Actor {
+        Actor {
+            access_key: service.to_owned(),
+            role: Some(role.to_owned()),
+            is_role_only: true,
+            via: Some(service.to_owned()),
+            ..Actor::default()
         }
     }
 

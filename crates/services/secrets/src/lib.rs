@@ -8,7 +8,7 @@ mod databases;
 mod managed;
 mod schedule;
 
-pub use api::SecretsService;
+pub use api::{SecretsService, tables};
 pub use controller::SecretsController;
 pub use databases::{Database, Databases};
 pub use managed::{Secret, arn, new_id};

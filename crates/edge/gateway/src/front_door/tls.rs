@@ -67,15 +67,24 @@ impl DoorTls {
         Ok(())
     }
 
+    /// Has new connections wait for the next certificate.
+    pub fn withdraw(&self) {
+        self.0.send_replace(None);
+    }
+
     /// Waits for the first certificate, as requests wait for the first backends. The caller bounds the time.
-    pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+    pub async fn acceptor(&self) -> TlsAcceptor {
         let mut current = self.0.subscribe();
-        let acceptor = current
+        let installed = current
             .wait_for(Option::is_some)
             .await
-            .map_err(io::Error::other)?
-            .clone();
-        acceptor.expect("it was waited for").accept(stream).await
+            .ok()
+            .and_then(|it| it.clone());
+        installed.expect("it was waited for, and this is the sender")
+    }
+
+    pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        self.acceptor().await.accept(stream).await
     }
 }
 

@@ -38,6 +38,16 @@ pub(crate) async fn carry(line: Arc<Line>, client: StdStream, peer: SocketAddr, 
 async fn carry_inner(line: &Arc<Line>, mut client: TcpStream, me: &AbortHandle) -> io::Result<()> {
     let config = &line.shared.config;
     tune(&client, config, 0)?;
+    let terminator = line.shared.terminator().clone();
+    if let Some(terminator) = terminator.filter(|it| it.serves(&line.id)) {
+        let session = terminator.serve(&line.id, &line.region, client.into_std()?);
+        return line
+            .slot
+            .gone
+            .run_until_cancelled(session)
+            .await
+            .unwrap_or(Ok(()));
+    }
     let deadline = Instant::now() + config.wait();
     let opened = tokio::select! {
         opened = timeout_at(deadline, open(line, &mut client, me)) => opened,

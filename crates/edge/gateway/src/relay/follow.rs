@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::terminator::Terminator;
 use crate::relay::cancel::CancelHandler;
 use crate::relay::config::RelayConfig;
 use crate::relay::lanes::Lanes;
@@ -39,6 +40,7 @@ pub(crate) struct Shared {
     /// None where the kernel does not hand connections over, or must not.
     pub(crate) steering: Option<Steering>,
     reservations: Reservations,
+    terminator: Mutex<Option<Arc<dyn Terminator>>>,
     lines: Mutex<BTreeMap<(RegionName, String), Arc<Line>>>,
     /// Raised with each endpoint that comes, goes or moves.
     changes: watch::Sender<u64>,
@@ -99,6 +101,7 @@ impl Relay {
             cancels,
             reservations: Reservations::default(),
             lines: Mutex::default(),
+            terminator: Mutex::default(),
             changes: watch::Sender::default(),
             knocks: broadcast::Sender::new(KNOCKS_MAX),
             tells_names: AtomicBool::new(false),
@@ -142,6 +145,7 @@ impl Relay {
     pub fn release(&self) {
         self.shared.reservations.clear();
         self.shared.lines().clear();
+        *self.shared.terminator() = None;
     }
 
     /// Where each name leads, of all endpoints.
@@ -167,6 +171,38 @@ impl Relay {
     #[must_use]
     pub fn knocks(&self) -> broadcast::Receiver<(RegionName, String)> {
         self.shared.knocks.subscribe()
+    }
+
+    /// Has some endpoints served in the gateway itself. Call it before `follow`.
+    pub fn set_terminator(&self, terminator: Arc<dyn Terminator>) {
+        *self.shared.terminator() = Some(terminator);
+    }
+
+    /// Knocks for a terminator's client that waits for an endpoint's target.
+    pub fn knock(&self, region: &RegionName, endpoint: &str) {
+        // It fails only while nobody listens for knocks.
+        let _ = self
+            .shared
+            .knocks
+            .send((region.clone(), endpoint.to_owned()));
+    }
+
+    /// Delivers a terminator's cancel request. It runs on the relay's runtime, because connections to nodes outlive it.
+    pub async fn cancel(
+        &self,
+        region: &RegionName,
+        endpoint: &str,
+        target: std::net::SocketAddr,
+        packet: Vec<u8>,
+    ) {
+        let Some(handler) = self.shared.cancels.clone() else {
+            return;
+        };
+        let (region, endpoint) = (region.clone(), endpoint.to_owned());
+        let delivery = async move { handler.deliver(&endpoint, &region, target, packet).await };
+        if let Err(error) = self.shared.control.spawn(delivery).await {
+            tracing::debug!(%error, "a cancel request was not delivered");
+        }
     }
 
     /// Has clients be told names rather than addresses, or not; returns how it was.
@@ -231,6 +267,12 @@ impl EndpointPorts for Relay {
 }
 
 impl Shared {
+    pub(crate) fn terminator(&self) -> std::sync::MutexGuard<'_, Option<Arc<dyn Terminator>>> {
+        self.terminator
+            .lock()
+            .expect("no holder of the lock panics")
+    }
+
     fn lines(&self) -> std::sync::MutexGuard<'_, BTreeMap<(RegionName, String), Arc<Line>>> {
         self.lines.lock().expect("no holder of the lock panics")
     }

@@ -28,6 +28,7 @@ mod pump;
 mod readiness;
 mod slot;
 mod stats;
+mod terminator;
 
 #[cfg(test)]
 mod tests;
@@ -36,3 +37,4 @@ pub use cancel::CancelHandler;
 pub use config::RelayConfig;
 pub use follow::Relay;
 pub use stats::{EndpointReport, RelayStats, RelayStatsRead};
+pub use terminator::Terminator;

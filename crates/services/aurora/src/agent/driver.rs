@@ -3,6 +3,7 @@
 use quorate_control::{Driven, Progress, QUEUED, Turn, Work};
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::ClusterStatus;
+use quorate_rds::proxies::Interruption;
 
 use crate::agent::engine::Stop;
 use crate::agent::look::Look;
@@ -32,6 +33,16 @@ impl Driven for Member {
         self.notice_opened(&look);
         let facts = self.facts(&look);
         let step = decide_member(&facts);
+        if step == MemberStep::Restart && look.member().order.is_some() {
+            let reboot = Interruption {
+                reboot_of: Some(self.resource_id.clone()),
+                ..Interruption::of_members(look.cluster(), [look.member()])
+            };
+            if !reboot.request(&self.host.base.catalog).await? {
+                self.inputs.push(Interruption::inputs());
+                return Ok(Progress::Waiting);
+            }
+        }
         // A writer's start is a failover, and readers come back with it.
         let work = (step == MemberStep::Initialize).then_some(Work::Build);
         if !self.host.base.turns.admits(&mut turn, work) {

@@ -5,6 +5,7 @@ use quorate_control::{Plan, Stored};
 use quorate_rds::clusters::model::{Cluster, ClusterFailover, ClusterOrder, ClusterStatus};
 use quorate_rds::clusters::records::set_state;
 use quorate_rds::model::{EventCategory, MemberState};
+use quorate_rds::proxies::{Clearance, Interruption};
 
 use crate::controller::World;
 use crate::controller::cluster::{Told, change};
@@ -25,6 +26,11 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         writer_gave_up: writer_gave_up(world, cluster),
         writable: is_writable(world, cluster),
     });
+    if let Some(Clearance::Pending(plan)) =
+        interruption(world, cluster, &decision).map(|it| it.clearance(&world.view, world.now))
+    {
+        return plan;
+    }
     match decision {
         WriterDecision::Stay => None,
         WriterDecision::Begin { member } => {
@@ -69,6 +75,28 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
             Some(change(world, stored, &record, &told, "no failover"))
         }
     }
+}
+
+/// None unless the decision replaces a writer that is well.
+fn interruption(
+    world: &World,
+    cluster: &Cluster,
+    decision: &WriterDecision,
+) -> Option<Interruption> {
+    let successor = match decision {
+        WriterDecision::Promote { to, .. } => cluster.members.get(to),
+        WriterDecision::PlaceAnew { .. } => None,
+        _ => return None,
+    };
+    let is_well = cluster.writer_runs()
+        && world.roster.is_alive(writer(cluster)?.1)
+        && !writer_gave_up(world, cluster);
+    is_well.then(|| {
+        Interruption::of_members(
+            cluster,
+            cluster.writer_member().into_iter().chain(successor),
+        )
+    })
 }
 
 fn is_under_way(world: &World, cluster: &Cluster) -> bool {

@@ -12,6 +12,7 @@ use crate::model::{
     EngineState, EventCategory, Instance, MemberReport, MemberState, Order, ParametersApplied,
     Status, Takeover,
 };
+use crate::proxies::Interruption;
 
 impl Member {
     /// One round: serve, keep slots, parameters and credentials as asked, keep in step with the standby.
@@ -26,6 +27,12 @@ impl Member {
             return Ok(Progress::Done);
         }
         if instance.order == Some(Order::Reboot) {
+            if !Interruption::reboot(instance)
+                .request(&self.host.catalog)
+                .await?
+            {
+                return Ok(Progress::Waiting);
+            }
             self.restart(instance.order.as_ref()).await?;
             return Ok(Progress::Done);
         }

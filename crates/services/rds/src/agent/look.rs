@@ -16,6 +16,7 @@ use crate::decide::upgrade::can_follow;
 use crate::events::instance_event;
 use crate::model::{EventCategory, Follower, Instance, OptionGroup, ParameterGroup, Role};
 use crate::parameters::WantedParameters;
+use crate::proxies::Interruption;
 
 /// A snapshot of the catalog's records about a member's instance.
 pub(crate) struct Look {
@@ -85,6 +86,7 @@ impl Look {
             key_of::<ParameterGroup>(&instance.settings.parameter_group),
             key_of::<Follower>(""),
         ];
+        keys.extend(instance.order.is_some().then(Interruption::inputs));
         keys.extend(instance.source.as_deref().map(key_of::<Instance>));
         keys
     }

@@ -9,7 +9,7 @@ use crate::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
 use crate::api::{
     Context, RdsError, Reply, Result, backup, backup_replication, certificate, engines, event,
     event_subscription, http_endpoint, instance, log_file, maintenance, option_group,
-    parameter_group as groups, snapshot, subnet_group, tags,
+    parameter_group as groups, proxy, snapshot, subnet_group, tags,
 };
 use crate::clusters::model::{ClusterParameterGroup as ClusterGroup, ClusterSnapshot};
 use crate::model::{ParameterGroup as Group, Snapshot};
@@ -41,6 +41,7 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
         "StartActivityStream" => attachments::start_stream(context).await,
         "StopActivityStream" => attachments::stop_stream(context).await,
+        action if action.contains("DBProx") => on_proxy(action, context).await,
         action if action.contains("Cluster") => on_cluster(action, context).await,
 
         "CreateDBSnapshot" => snapshot::create(context).await,
@@ -150,6 +151,25 @@ async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
         "RestoreDBClusterFromSnapshot" => restore::restore_from_snapshot(context).await,
         "RestoreDBClusterToPointInTime" => restore::restore_to_point_in_time(context).await,
 
+        unknown => Err(not_offered(unknown)),
+    }
+}
+
+async fn on_proxy(action: &str, context: &Context<'_>) -> Reply {
+    match action {
+        "CreateDBProxy" => proxy::proxies::create(context).await,
+        "DescribeDBProxies" => proxy::proxies::describe(context).await,
+        "ModifyDBProxy" => proxy::proxies::modify(context).await,
+        "DeleteDBProxy" => proxy::proxies::delete(context).await,
+        "CreateDBProxyEndpoint" => proxy::endpoint::create(context).await,
+        "DescribeDBProxyEndpoints" => proxy::endpoint::describe(context).await,
+        "ModifyDBProxyEndpoint" => proxy::endpoint::modify(context).await,
+        "DeleteDBProxyEndpoint" => proxy::endpoint::delete(context).await,
+        "DescribeDBProxyTargetGroups" => proxy::group::describe(context).await,
+        "ModifyDBProxyTargetGroup" => proxy::group::modify(context).await,
+        "RegisterDBProxyTargets" => proxy::target::register(context).await,
+        "DescribeDBProxyTargets" => proxy::target::describe(context).await,
+        "DeregisterDBProxyTargets" => proxy::target::deregister(context).await,
         unknown => Err(not_offered(unknown)),
     }
 }

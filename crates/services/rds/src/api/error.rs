@@ -73,6 +73,15 @@ error_table! {
         SharedSnapshotQuotaExceeded(why: String) => bad("SharedSnapshotQuotaExceeded"), "{why}";
         InvalidRestore(why: String) => bad("InvalidRestoreFault"), "{why}";
         InsufficientStorageCapacity(why: String) => bad("InsufficientStorageClusterCapacity"), "{why}";
+        ProxyNotFound(name: String) => absent("DBProxyNotFoundFault"), "DB proxy {name} not found.";
+        ProxyAlreadyExists(name: String) => bad("DBProxyAlreadyExistsFault"), "The DB proxy {name} already exists.";
+        ProxyQuotaExceeded(max: usize) => bad("DBProxyQuotaExceededFault"), "A region has at most {max} DB proxies.";
+        ProxyEndpointNotFound(name: String) => absent("DBProxyEndpointNotFoundFault"), "DB proxy endpoint {name} not found.";
+        ProxyEndpointAlreadyExists(name: String) => bad("DBProxyEndpointAlreadyExistsFault"), "The DB proxy endpoint {name} already exists.";
+        ProxyEndpointQuotaExceeded(max: usize) => bad("DBProxyEndpointQuotaExceededFault"), "A DB proxy has at most {max} further endpoints.";
+        ProxyTargetGroupNotFound(name: String) => absent("DBProxyTargetGroupNotFoundFault"), "Target group {name} not found.";
+        ProxyTargetNotFound(name: String) => absent("DBProxyTargetNotFoundFault"), "{name} is not a target of this DB proxy.";
+        ProxyTargetAlreadyRegistered(name: String) => bad("DBProxyTargetAlreadyRegisteredFault"), "The DB proxy already has a target: {name}.";
         NotOffered(why: String) => bad("InvalidAction"), "{why}";
     }
 }

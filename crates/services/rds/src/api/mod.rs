@@ -30,6 +30,7 @@ pub(crate) mod moment;
 pub(crate) mod option_group;
 pub(crate) mod parameter_group;
 pub(crate) mod ports;
+mod proxy;
 pub(crate) mod recorded;
 mod region;
 mod rights;

@@ -55,6 +55,10 @@ quorate_wire::operations! {
         StorageThroughput StorageType TagSpecifications Tags UpgradeStorageConfig UseDefaultProcessorFeatures
         VpcSecurityGroupIds] [PreSignedUrl];
     CreateDBParameterGroup: Change [DBParameterGroupFamily DBParameterGroupName Description Tags] [];
+    CreateDBProxy: Change [Auth DBProxyName DebugLogging DefaultAuthScheme EndpointNetworkType EngineFamily
+        IdleClientTimeout RequireTLS RoleArn Tags TargetConnectionNetworkType VpcSecurityGroupIds VpcSubnetIds] [];
+    CreateDBProxyEndpoint: Change [DBProxyEndpointName DBProxyName EndpointNetworkType Tags TargetRole
+        VpcSecurityGroupIds VpcSubnetIds] [];
     CreateDBSnapshot: Change [DBInstanceIdentifier DBSnapshotIdentifier Tags] [];
     CreateDBSubnetGroup: Change [DBSubnetGroupDescription DBSubnetGroupName SubnetIds Tags] [];
     CreateEventSubscription: Change [Enabled EventCategories SnsTopicArn SourceIds SourceType SubscriptionName Tags] [];
@@ -68,10 +72,13 @@ quorate_wire::operations! {
         [];
     DeleteDBInstanceAutomatedBackup: Change [DBInstanceAutomatedBackupsArn DbiResourceId] [];
     DeleteDBParameterGroup: Change [DBParameterGroupName] [];
+    DeleteDBProxy: Change [DBProxyName] [];
+    DeleteDBProxyEndpoint: Change [DBProxyEndpointName] [];
     DeleteDBSnapshot: Change [DBSnapshotIdentifier] [];
     DeleteDBSubnetGroup: Change [DBSubnetGroupName] [];
     DeleteEventSubscription: Change [SubscriptionName] [];
     DeleteOptionGroup: Change [OptionGroupName] [];
+    DeregisterDBProxyTargets: Change [DBClusterIdentifiers DBInstanceIdentifiers DBProxyName TargetGroupName] [];
     DisableHttpEndpoint: Change [ResourceArn] [];
     EnableHttpEndpoint: Change [ResourceArn] [];
     FailoverDBCluster: Change [DBClusterIdentifier TargetDBInstanceIdentifier] [];
@@ -104,6 +111,10 @@ quorate_wire::operations! {
         StorageThroughput StorageType TagSpecifications TdeCredentialArn UseDefaultProcessorFeatures
         VpcSecurityGroupIds] [MasterUserPassword TdeCredentialPassword];
     ModifyDBParameterGroup: Change [DBParameterGroupName Parameters] [];
+    ModifyDBProxy: Change [Auth DBProxyName DebugLogging DefaultAuthScheme IdleClientTimeout NewDBProxyName RequireTLS
+        RoleArn SecurityGroups] [];
+    ModifyDBProxyEndpoint: Change [DBProxyEndpointName NewDBProxyEndpointName VpcSecurityGroupIds] [];
+    ModifyDBProxyTargetGroup: Change [DBProxyName NewName TargetGroupName] [ConnectionPoolConfig];
     ModifyDBSnapshot: Change [DBSnapshotIdentifier EngineVersion OptionGroupName] [];
     ModifyDBSnapshotAttribute: Change [AttributeName DBSnapshotIdentifier ValuesToAdd ValuesToRemove] [];
     ModifyDBSubnetGroup: Change [DBSubnetGroupDescription DBSubnetGroupName SubnetIds] [];
@@ -113,6 +124,7 @@ quorate_wire::operations! {
     PromoteReadReplicaDBCluster: Change [DBClusterIdentifier] [];
     RebootDBCluster: Change [DBClusterIdentifier] [];
     RebootDBInstance: Change [DBInstanceIdentifier ForceFailover] [];
+    RegisterDBProxyTargets: Change [DBClusterIdentifiers DBInstanceIdentifiers DBProxyName TargetGroupName] [];
     RemoveRoleFromDBCluster: Change [DBClusterIdentifier FeatureName RoleArn] [];
     RemoveRoleFromDBInstance: Change [DBInstanceIdentifier FeatureName RoleArn] [];
     RemoveSourceIdentifierFromSubscription: Change [SourceIdentifier SubscriptionName] [];
@@ -183,6 +195,10 @@ quorate_wire::operations! {
         [];
     DescribeDBParameterGroups: Read [DBParameterGroupName Filters Marker MaxRecords] [];
     DescribeDBParameters: Read [DBParameterGroupName Filters Marker MaxRecords Source] [];
+    DescribeDBProxies: Read [DBProxyName Filters Marker MaxRecords] [];
+    DescribeDBProxyEndpoints: Read [DBProxyEndpointName DBProxyName Filters Marker MaxRecords] [];
+    DescribeDBProxyTargetGroups: Read [DBProxyName Filters Marker MaxRecords TargetGroupName] [];
+    DescribeDBProxyTargets: Read [DBProxyName Filters Marker MaxRecords TargetGroupName] [];
     DescribeDBSnapshotAttributes: Read [DBSnapshotIdentifier] [];
     DescribeDBSnapshots: Read [DBInstanceIdentifier DBSnapshotIdentifier DbiResourceId Filters IncludePublic
         IncludeShared Marker MaxRecords SnapshotType] [];
@@ -205,41 +221,44 @@ quorate_wire::operations! {
 
 quorate_wire::member_names! {
     AdditionalStorageVolumes AllocatedStorage AllowEngineModeChange AllowMajorVersionUpgrade ApplyAction
-        ApplyImmediately AssociatedRoles AttributeName AutoMinorVersionUpgrade AutomationMode AvailabilityZone
+        ApplyImmediately AssociatedRoles AttributeName Auth AutoMinorVersionUpgrade AutomationMode AvailabilityZone
         AvailabilityZoneGroup AvailabilityZones AwsBackupRecoveryPointArn BacktrackWindow BackupRetentionPeriod
         BackupTarget CACertificateIdentifier CertificateIdentifier CertificateRotationRestart CharacterSetName
-        CloudwatchLogsExportConfiguration ClusterScalabilityType CopyOptionGroup CopyTags CopyTagsToSnapshot
-        CustomIamInstanceProfile DBCapacityReservationIdentifier DBClusterEndpointIdentifier DBClusterGroupUpgradeWave
-        DBClusterIdentifier DBClusterInstanceClass DBClusterParameterGroupName DBClusterSnapshotIdentifier
-        DBInstanceAutomatedBackupsArn DBInstanceClass DBInstanceIdentifier DBInstanceParameterGroupName DBName
-        DBParameterGroupFamily DBParameterGroupName DBPortNumber DBSecurityGroups DBSnapshotIdentifier
+        CloudwatchLogsExportConfiguration ClusterScalabilityType ConnectionPoolConfig CopyOptionGroup CopyTags
+        CopyTagsToSnapshot CustomIamInstanceProfile DBCapacityReservationIdentifier DBClusterEndpointIdentifier
+        DBClusterGroupUpgradeWave DBClusterIdentifier DBClusterIdentifiers DBClusterInstanceClass
+        DBClusterParameterGroupName DBClusterSnapshotIdentifier DBInstanceAutomatedBackupsArn DBInstanceClass
+        DBInstanceIdentifier DBInstanceIdentifiers DBInstanceParameterGroupName DBName DBParameterGroupFamily
+        DBParameterGroupName DBPortNumber DBProxyEndpointName DBProxyName DBSecurityGroups DBSnapshotIdentifier
         DBSubnetGroupDescription DBSubnetGroupName DBSystemId DataGroupRestoreConfigurations DatabaseInsightsMode
-        DatabaseName DbClusterResourceId DbiResourceId DedicatedLogVolume DefaultOnly DeleteAutomatedBackups
-        DeleteDBInstances DeletionProtection Description DetachFromDBCapacityReservation DisableDomain Domain
-        DomainAuthSecretArn DomainDnsIps DomainFqdn DomainIAMRoleName DomainOu Duration EnableCloudwatchLogsExports
-        EnableCustomerOwnedIp EnableGlobalWriteForwarding EnableHttpEndpoint EnableIAMDatabaseAuthentication
-        EnableInternetAccessGateway EnableLimitlessDatabase EnableLocalWriteForwarding EnablePerformanceInsights
-        EnableVPCNetworking Enabled EndTime EndpointType Engine EngineLifecycleSupport EngineMode EngineName
-        EngineNativeAuditFieldsIncluded EngineVersion EventCategories ExcludedMembers FeatureName FileLastWritten
-        FileSize FilenameContains Filters FinalDBSnapshotIdentifier ForceFailover GlobalClusterIdentifier IncludeAll
-        IncludePublic IncludeShared Iops KmsKeyId LicenseModel ListSupportedCharacterSets ListSupportedTimezones
-        LogFileName MajorEngineVersion ManageMasterUserPassword Marker MasterUserAuthenticationType MasterUserPassword
+        DatabaseName DbClusterResourceId DbiResourceId DebugLogging DedicatedLogVolume DefaultAuthScheme DefaultOnly
+        DeleteAutomatedBackups DeleteDBInstances DeletionProtection Description DetachFromDBCapacityReservation
+        DisableDomain Domain DomainAuthSecretArn DomainDnsIps DomainFqdn DomainIAMRoleName DomainOu Duration
+        EnableCloudwatchLogsExports EnableCustomerOwnedIp EnableGlobalWriteForwarding EnableHttpEndpoint
+        EnableIAMDatabaseAuthentication EnableInternetAccessGateway EnableLimitlessDatabase EnableLocalWriteForwarding
+        EnablePerformanceInsights EnableVPCNetworking Enabled EndTime EndpointNetworkType EndpointType Engine
+        EngineFamily EngineLifecycleSupport EngineMode EngineName EngineNativeAuditFieldsIncluded EngineVersion
+        EventCategories ExcludedMembers FeatureName FileLastWritten FileSize FilenameContains Filters
+        FinalDBSnapshotIdentifier ForceFailover GlobalClusterIdentifier IdleClientTimeout IncludeAll IncludePublic
+        IncludeShared Iops KmsKeyId LicenseModel ListSupportedCharacterSets ListSupportedTimezones LogFileName
+        MajorEngineVersion ManageMasterUserPassword Marker MasterUserAuthenticationType MasterUserPassword
         MasterUserSecretKmsKeyId MasterUsername MaxAllocatedStorage MaxRecords Mode MonitoringInterval MonitoringRoleArn
         MultiAZ MultiTenant NcharCharacterSetName NetworkType NewDBClusterIdentifier NewDBInstanceIdentifier
-        NumberOfLines OptInType OptionGroupDescription OptionGroupName OptionsToInclude OptionsToRemove Parameters
-        PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Port PreSignedUrl PreferredBackupWindow
-        PreferredMaintenanceWindow ProcessorFeatures PromotionTier PubliclyAccessible RdsCustomClusterConfiguration
-        ReplicaMode ReplicationSourceIdentifier ResetAllParameters ResourceArn ResourceIdentifier ResourceName
-        RestoreTime RestoreToTime RestoreType ResumeFullAutomationModeMinutes RoleArn RotateMasterUserPassword
-        ScalingConfiguration ServerlessV2ScalingConfiguration SkipFinalSnapshot SnapshotAvailabilityZone
-        SnapshotIdentifier SnapshotTarget SnapshotType SnsTopicArn Source SourceDBClusterIdentifier
-        SourceDBClusterParameterGroupIdentifier SourceDBClusterSnapshotIdentifier SourceDBInstanceArn
-        SourceDBInstanceAutomatedBackupsArn SourceDBInstanceIdentifier SourceDBParameterGroupIdentifier
-        SourceDBSnapshotIdentifier SourceDbClusterResourceId SourceDbiResourceId SourceIdentifier SourceIds SourceType
-        StartTime StaticMembers StorageEncrypted StorageThroughput StorageType SubnetIds SubscriptionName TagKeys
-        TagSpecifications Tags TargetCustomAvailabilityZone TargetDBClusterParameterGroupDescription
-        TargetDBClusterParameterGroupIdentifier TargetDBClusterSnapshotIdentifier TargetDBInstanceIdentifier
-        TargetDBParameterGroupDescription TargetDBParameterGroupIdentifier TargetDBSnapshotIdentifier TdeCredentialArn
+        NewDBProxyEndpointName NewDBProxyName NewName NumberOfLines OptInType OptionGroupDescription OptionGroupName
+        OptionsToInclude OptionsToRemove Parameters PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Port
+        PreSignedUrl PreferredBackupWindow PreferredMaintenanceWindow ProcessorFeatures PromotionTier PubliclyAccessible
+        RdsCustomClusterConfiguration ReplicaMode ReplicationSourceIdentifier RequireTLS ResetAllParameters ResourceArn
+        ResourceIdentifier ResourceName RestoreTime RestoreToTime RestoreType ResumeFullAutomationModeMinutes RoleArn
+        RotateMasterUserPassword ScalingConfiguration SecurityGroups ServerlessV2ScalingConfiguration SkipFinalSnapshot
+        SnapshotAvailabilityZone SnapshotIdentifier SnapshotTarget SnapshotType SnsTopicArn Source
+        SourceDBClusterIdentifier SourceDBClusterParameterGroupIdentifier SourceDBClusterSnapshotIdentifier
+        SourceDBInstanceArn SourceDBInstanceAutomatedBackupsArn SourceDBInstanceIdentifier
+        SourceDBParameterGroupIdentifier SourceDBSnapshotIdentifier SourceDbClusterResourceId SourceDbiResourceId
+        SourceIdentifier SourceIds SourceType StartTime StaticMembers StorageEncrypted StorageThroughput StorageType
+        SubnetIds SubscriptionName TagKeys TagSpecifications Tags TargetConnectionNetworkType
+        TargetCustomAvailabilityZone TargetDBClusterParameterGroupDescription TargetDBClusterParameterGroupIdentifier
+        TargetDBClusterSnapshotIdentifier TargetDBInstanceIdentifier TargetDBParameterGroupDescription
+        TargetDBParameterGroupIdentifier TargetDBSnapshotIdentifier TargetGroupName TargetRole TdeCredentialArn
         TdeCredentialPassword Timezone UpgradeStorageConfig UseDefaultProcessorFeatures UseLatestRestorableTime
-        ValuesToAdd ValuesToRemove Vpc VpcSecurityGroupIds WithExpressConfiguration
+        ValuesToAdd ValuesToRemove Vpc VpcSecurityGroupIds VpcSubnetIds WithExpressConfiguration
 }

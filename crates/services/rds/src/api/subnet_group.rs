@@ -180,14 +180,7 @@ async fn subnets(context: &Context<'_>) -> Result<Placed> {
             "A DB subnet group has at most {SUBNETS_MAX} subnets."
         ));
     }
-    let known = match &context.region.subnets {
-        Some(ec2) => ec2
-            .describe(&context.region.name, &given)
-            .await
-            .map_err(RdsError::InvalidSubnet)?,
-        None => Vec::new(),
-    };
-    let placed = spread(&given, &context.region.zones, &known).map_err(RdsError::InvalidSubnet)?;
+    let placed = place(context, &given).await?;
     let covered: BTreeSet<&str> = placed
         .subnets
         .iter()
@@ -198,4 +191,16 @@ async fn subnets(context: &Context<'_>) -> Result<Placed> {
         return Err(RdsError::SubnetGroupCoversTooFewZones(covered.join(", ")));
     }
     Ok(placed)
+}
+
+/// Finds the zones and the VPC of some subnets.
+pub(crate) async fn place(context: &Context<'_>, subnets: &[&str]) -> Result<Placed> {
+    let known = match &context.region.subnets {
+        Some(ec2) => ec2
+            .describe(&context.region.name, subnets)
+            .await
+            .map_err(RdsError::InvalidSubnet)?,
+        None => Vec::new(),
+    };
+    spread(subnets, &context.region.zones, &known).map_err(RdsError::InvalidSubnet)
 }

@@ -1,7 +1,7 @@
 //! Tags of every kind of resource.
 
 use quorate_base::Arn;
-use quorate_control::{Record, Txn, retry};
+use quorate_control::{Record, Stored, Txn, retry};
 use quorate_wire::tags::{check_tag_count, put_tags, tag_list};
 
 use crate::api::clusters::multi_az;
@@ -13,6 +13,7 @@ use crate::model::{
     EventSubscription, Instance, OptionGroup, ParameterGroup, Snapshot, SubnetGroup, Tag,
     id_of_cluster,
 };
+use crate::proxies::Proxy;
 
 type Tags = Vec<Tag>;
 
@@ -96,6 +97,9 @@ impl Visit<'_> {
             "pg" => (self.record::<ParameterGroup>(id, |it| &mut it.tags).await?, E::ParameterGroupNotFound),
             "cluster-pg" => (self.record::<ClusterParameterGroup>(id, |it| &mut it.0.tags).await?, E::ClusterGroupNotFound),
             "subgrp" => (self.record::<SubnetGroup>(id, |it| &mut it.tags).await?, E::SubnetGroupNotFound),
+            "db-proxy" => (self.in_proxy(kind, id).await?, E::ProxyNotFound),
+            "db-proxy-endpoint" => (self.in_proxy(kind, id).await?, E::ProxyEndpointNotFound),
+            "target-group" => (self.in_proxy(kind, id).await?, E::ProxyTargetGroupNotFound),
             "es" => (self.record::<EventSubscription>(id, |it| &mut it.tags).await?, E::SubscriptionNotFound),
             _ => return invalid(format!("Invalid resource name: {arn}")),
         };
@@ -132,12 +136,29 @@ impl Visit<'_> {
         Ok(Some(field(&mut record).clone()))
     }
 
+    async fn in_proxy(&self, kind: &str, id: &str) -> Result<Option<Tags>> {
+        self.within(
+            |_, proxy: &mut Proxy| proxy.tags_of(kind, id),
+            |stored, record| Txn::new().replace(stored, record),
+        )
+        .await
+    }
+
     /// `field` finds the tags in the record of an Aurora cluster; none where no cluster has them.
     async fn in_cluster(
         &self,
         field: impl for<'c> Fn(&str, &'c mut Cluster) -> Option<&'c mut Tags>,
     ) -> Result<Option<Tags>> {
-        for stored in self.context.list::<Cluster>().await? {
+        self.within(field, records::change).await
+    }
+
+    /// The tags of a resource that is not found by its record's id.
+    async fn within<R: Record>(
+        &self,
+        field: impl for<'r> Fn(&str, &'r mut R) -> Option<&'r mut Tags>,
+        change: fn(&Stored<R>, &R) -> Txn,
+    ) -> Result<Option<Tags>> {
+        for stored in self.context.list::<R>().await? {
             let mut record = stored.record.clone();
             let Some(tags) = field(&stored.id, &mut record) else {
                 continue;
@@ -148,9 +169,7 @@ impl Visit<'_> {
             edit(tags);
             check_tag_count(tags)?;
             let tags = tags.clone();
-            self.context
-                .commit(records::change(&stored, &record))
-                .await?;
+            self.context.commit(change(&stored, &record)).await?;
             return Ok(Some(tags));
         }
         Ok(None)

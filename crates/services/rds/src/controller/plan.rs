@@ -24,6 +24,7 @@ use crate::model::{
     Desired, EventCategory, Instance, MemberState, Order, Secret, SnapshotStatus, Status,
 };
 use crate::parameters::parameters_in_force;
+use crate::proxies::{Clearance, Interruption};
 
 /// How far a standby may be behind when it takes over by plan. MySQL tells whole seconds.
 const HAND_OVER_LAG_MS: u64 = 1_000;
@@ -159,6 +160,16 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
             ))
         }
         FailoverDecision::Promote { to, reason } => {
+            let is_well = world.roster.is_alive(primary)
+                && topology.is_serving()
+                && !topology.primary_down
+                && !topology.is_primary_behind();
+            if is_well
+                && let Clearance::Pending(plan) =
+                    Interruption::failover(instance).clearance(&world.view, world.now)
+            {
+                return plan;
+            }
             let mut record = instance.clone();
             record.topology.promote(&to, reason, world.now);
             if matches!(

@@ -10,6 +10,7 @@ use crate::controller::config::ControllerConfig;
 use crate::controller::plan::plan_instance;
 use crate::controller::world::World;
 use crate::model::{Instance, Snapshot};
+use crate::proxies::Drain;
 
 /// Longest time between two looks while there are DB instances, and while there are none.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -40,7 +41,11 @@ impl Controller for RdsController {
         let plans = instances.filter_map(|stored| plan_instance(world, stored));
         let of_gone = plan_orphans(world).into_iter().chain(plan_logs(world));
         let notices = plan_notices(world, &view.list()?);
-        Ok(plans.chain(of_gone).chain(notices).collect())
+        Ok(plans
+            .chain(of_gone)
+            .chain(notices)
+            .chain(Drain::plan_removals(view, world.now)?)
+            .collect())
     }
 
     fn plans_for(

@@ -38,6 +38,8 @@ pub struct World {
     pub(crate) following: Vec<Stored<Following>>,
     /// The other regions that follow instances of this one.
     pub followers: Vec<Stored<Follower>>,
+    /// For the records that few decisions need.
+    pub view: View,
     /// The nodes.
     pub roster: Roster,
     hosts: BTreeMap<String, Host>,
@@ -58,6 +60,7 @@ impl World {
         Ok(World {
             now: UnixMillis::now(),
             config: config.clone(),
+            view: view.clone(),
             instances: view.table()?,
             clusters: view.table()?,
             endpoints: view.table()?,

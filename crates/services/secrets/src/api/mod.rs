@@ -9,4 +9,5 @@ mod rights;
 mod service;
 
 pub(crate) use own::OwnSecret;
+pub use own::tables;
 pub use service::SecretsService;

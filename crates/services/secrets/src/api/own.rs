@@ -354,3 +354,11 @@ fn settled(secret: &mut OwnSecret) -> Result<&OwnSecret, Refusal> {
     })?;
     Ok(secret)
 }
+
+/// The prefixes of the catalog's keys that change with any secret.
+pub fn tables() -> [String; 2] {
+    [
+        quorate_control::key_of::<OwnSecret>(""),
+        quorate_control::key_of::<crate::managed::Secret>(""),
+    ]
+}

@@ -6,7 +6,7 @@ use super::shared::PAGE;
 
 /// The tables that an action's name is enough to choose from.
 #[rustfmt::skip]
-pub static OTHERS: [Table; 11] = [
+pub static OTHERS: [Table; 12] = [
     Table::new("snapshots", &[
         ('C', "CreateDBSnapshot"), ('L', "DescribeDBSnapshots"), ('Y', "CopyDBSnapshot"), ('D', "DeleteDBSnapshot"),
         ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"), ('M', "ModifyDBSnapshot"),
@@ -78,6 +78,24 @@ pub static OTHERS: [Table; 11] = [
         recorded("FeatureName RoleArn", "IC"), recorded("KmsKeyId Mode", "A"),
         // Nothing restarts, and the native fields are Oracle's and SQL Server's.
         moot("ApplyImmediately", "AZ"), moot("EngineNativeAuditFieldsIncluded", "A"),
+    ]]),
+    Table::new("proxies", &[
+        ('C', "CreateDBProxy"), ('L', "DescribeDBProxies"), ('M', "ModifyDBProxy"), ('D', "DeleteDBProxy"),
+        ('c', "CreateDBProxyEndpoint"), ('l', "DescribeDBProxyEndpoints"), ('m', "ModifyDBProxyEndpoint"), ('d', "DeleteDBProxyEndpoint"),
+        ('G', "ModifyDBProxyTargetGroup"), ('g', "DescribeDBProxyTargetGroups"), ('g', "DescribeDBProxyTargets"),
+        ('R', "RegisterDBProxyTargets"), ('R', "DeregisterDBProxyTargets"),
+    ], &[&[
+        // AWS documents filters of these actions as not supported.
+        moot("Filters", "Llg"), acted(PAGE, "Llg"),
+        acted("DBProxyName", "CLMDclGgR"), acted("DBProxyEndpointName", "clmd"), acted("TargetGroupName", "GgR"), acted("Tags", "Cc"),
+        acted("EngineFamily", "C"), acted("Auth DebugLogging IdleClientTimeout RequireTLS RoleArn", "CM"), acted("NewDBProxyName", "M"),
+        acted("TargetRole", "c"), acted("NewDBProxyEndpointName", "m"), acted("ConnectionPoolConfig", "G"),
+        acted("DBClusterIdentifiers DBInstanceIdentifiers", "R"),
+        recorded("VpcSubnetIds", "Cc"), recorded("VpcSecurityGroupIds", "Ccm"), recorded("SecurityGroups", "M"),
+        only("DefaultAuthScheme", "CM", &["NONE"], "give each user a secret, with IAMAuth REQUIRED"),
+        only("EndpointNetworkType", "Cc", &["IPV4"], "a region has one network"),
+        only("TargetConnectionNetworkType", "C", &["IPV4"], "a region has one network"),
+        only("NewName", "G", &["default"], "the default target group keeps its name"),
     ]]),
     Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted("ResourceArn", "E")]]),
     Table::new("event subscriptions", &[

@@ -12,8 +12,10 @@ use super::facts::Facts;
 use super::resource::{Backups, Resource, VIA, kind_and_id, with_tags};
 use super::rules::{self, Kind, Use};
 use crate::api::model::{Op, member as m};
+use crate::api::proxy::proxies::SECRETS_MAX;
 use crate::api::{Context, Result, invalid, tags};
 use crate::model::{Following, Instance};
+use crate::proxies::Proxy;
 
 const RESOURCES_MAX: usize = 16;
 
@@ -50,6 +52,7 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
     }
     let mentioned = mentions(rule, params, RESOURCES_MAX)?;
     if depth == Depth::Keys
+        || name.contains("DBProx")
         || mentioned
             .iter()
             .any(|(used, _)| matches!(used, Use::Source(_) | Use::Backups))
@@ -75,6 +78,7 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
         }
     }
     gathered.add_deny_only().await?;
+    gathered.add_proxy_parts().await?;
     gathered.add_keys_and_secret()?;
     gathered.finish()
 }
@@ -102,7 +106,20 @@ impl Gathered<'_> {
                 ..self.here(arn.resource)
             });
         }
-        let find = |kind| Resource::find(self.context.catalog().view(), kind, &id);
+        // The ARNs of proxies have generated ids. One that does not exist yet has `*`, as at AWS.
+        let proxies = self.context.catalog().view().table::<Proxy>()?;
+        let id = match kind {
+            Kind::Proxy => proxies.get(&id).map(|it| &it.record.resource_id),
+            Kind::TargetGroup => proxies.get(&id).map(|it| &it.record.group.resource_id),
+            Kind::ProxyEndpoint => proxies
+                .iter()
+                .find_map(|it| it.record.endpoints.get(&id))
+                .filter(|_| id != Proxy::DEFAULT)
+                .map(|it| &it.resource_id),
+            _ => Some(&id),
+        };
+        let id = id.map_or("*", String::as_str);
+        let find = |kind| Resource::find(self.context.catalog().view(), kind, id);
         // A cluster can also begin with an instance's snapshot.
         if (self.action, kind) == (Op::RestoreDBClusterFromSnapshot, Kind::ClusterSnapshot)
             && find(kind)?.is_none()
@@ -200,6 +217,36 @@ impl Gathered<'_> {
         {
             self.add(self.action, Kind::Options, name, Lookup::Resource)
                 .await?;
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// A proxy logs in with its secrets, so the caller must be allowed to read them. A Deny on it or on its target holds for its group.
+    async fn add_proxy_parts(&mut self) -> Result<()> {
+        let (params, first) = (&self.context.params, self.own.len());
+        if self.action.signature().has(m::Auth) {
+            let entries = params
+                .structures(m::Auth, "member")
+                .into_iter()
+                .take(SECRETS_MAX);
+            let secrets = entries.filter_map(|entry| entry.text("SecretArn"));
+            self.steps.extend(secrets.map(|arn| {
+                Need::new("secretsmanager:GetSecretValue", arn).looked_up(Lookup::Data)
+            }));
+        } else if self.action.signature().has(m::TargetGroupName) {
+            let target = |member| params.list(member, "member").first().copied();
+            for (kind, name) in [
+                (Kind::Proxy, params.text(m::DBProxyName)),
+                (Kind::Db, target(m::DBInstanceIdentifiers)),
+                (Kind::Cluster, target(m::DBClusterIdentifiers)),
+            ] {
+                if let Some(name) = name {
+                    self.add(self.action, kind, name, Lookup::Resource).await?;
+                }
+            }
         }
         self.own[first..]
             .iter_mut()

@@ -19,6 +19,9 @@ pub(super) enum Kind {
     ClusterParameters,
     Options,
     Subscription,
+    Proxy,
+    ProxyEndpoint,
+    TargetGroup,
 }
 
 impl Kind {
@@ -33,7 +36,11 @@ impl Kind {
             Kind::ClusterParameters => rds::ClusterPgTag,
             Kind::Options => rds::OgTag,
             Kind::Subscription => rds::EsTag,
-            Kind::AutoBackup | Kind::Endpoint => return None,
+            Kind::AutoBackup
+            | Kind::Endpoint
+            | Kind::Proxy
+            | Kind::ProxyEndpoint
+            | Kind::TargetGroup => return None,
         })
     }
 
@@ -50,6 +57,9 @@ impl Kind {
             Kind::ClusterParameters => "cluster-pg",
             Kind::Options => "og",
             Kind::Subscription => "es",
+            Kind::Proxy => "db-proxy",
+            Kind::ProxyEndpoint => "db-proxy-endpoint",
+            Kind::TargetGroup => "target-group",
         }
     }
 
@@ -66,6 +76,9 @@ impl Kind {
             Kind::ClusterParameters,
             Kind::Options,
             Kind::Subscription,
+            Kind::Proxy,
+            Kind::ProxyEndpoint,
+            Kind::TargetGroup,
         ]
         .into_iter()
         .find(|kind| kind.word() == word)
@@ -198,6 +211,12 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::CreateEventSubscription | Op::DescribeEventSubscriptions | Op::ModifyEventSubscription | Op::DeleteEventSubscription
             | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription
             => vec![(m::SubscriptionName, Plain(Subscription))],
+        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role)],
+        Op::DescribeDBProxies | Op::DeleteDBProxy => vec![(m::DBProxyName, Plain(Proxy))],
+        Op::CreateDBProxyEndpoint | Op::DescribeDBProxyEndpoints => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint)), (m::DBProxyName, Plain(Proxy))],
+        Op::ModifyDBProxyEndpoint | Op::DeleteDBProxyEndpoint => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint))],
+        Op::DescribeDBProxyTargetGroups | Op::DescribeDBProxyTargets | Op::ModifyDBProxyTargetGroup | Op::RegisterDBProxyTargets
+        | Op::DeregisterDBProxyTargets => vec![(m::DBProxyName, Plain(TargetGroup))],
         Op::AddTagsToResource | Op::RemoveTagsFromResource | Op::ListTagsForResource => vec![(m::ResourceName, Plain(Db))],
         Op::DescribePendingMaintenanceActions | Op::ApplyPendingMaintenanceAction => vec![(m::ResourceIdentifier, Plain(Db))],
         Op::DescribeEngineDefaultParameters | Op::DescribeEngineDefaultClusterParameters | Op::DescribeOptionGroupOptions

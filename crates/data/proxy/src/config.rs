@@ -1,0 +1,62 @@
+//! A proxy's settings, and the servers behind it.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use quorate_base::Epoch;
+
+/// The wire protocol of clients and servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// PostgreSQL's, version 3.0.
+    Postgres,
+    /// MySQL's and MariaDB's, version 4.1.
+    Mysql,
+}
+
+/// The servers that an endpoint's clients reach. Each role has its own pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    /// The primary.
+    Writer,
+    /// A cluster's readers.
+    Reader,
+}
+
+/// Settings that may change while clients are connected.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Config {
+    /// Whether clients must use TLS. Servers always do.
+    pub requires_tls: bool,
+    /// Whether each transaction's server is logged.
+    pub logs_leases: bool,
+    /// A silent client is disconnected after this time.
+    pub idle_client_timeout: Duration,
+    /// The longest wait for a connection.
+    pub borrow_timeout: Duration,
+    /// An unused connection is closed after this time.
+    pub idle_server_timeout: Duration,
+    /// The part of a server's `max_connections` that may be open, from 0 to 1.
+    pub connections_share: f64,
+    /// The part that may stay idle.
+    pub idle_share: f64,
+    /// SQL that begins each session.
+    pub init_query: String,
+    /// The version in MySQL's greeting, which precedes the login.
+    pub server_version: String,
+}
+
+/// The servers of one role.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Route {
+    /// A change cuts all connections.
+    pub epoch: Epoch,
+    /// Servers that get new transactions. Without any, clients wait.
+    pub targets: Vec<SocketAddr>,
+    /// Servers that keep their running transactions and their pinned sessions.
+    pub retiring: Vec<SocketAddr>,
+    /// Servers that keep only their running transactions, before a planned change.
+    pub draining: Vec<SocketAddr>,
+    /// Why no server is to be expected. Clients then get this error at once.
+    pub refusal: Option<&'static str>,
+}

@@ -1,0 +1,96 @@
+//! The errors that end a client's session.
+
+use std::io;
+
+/// Why a session ends. The messages are AWS's where AWS has one.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages explain them")]
+pub enum Failure {
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    #[error("Invalid message: {0}.")]
+    Protocol(&'static str),
+    #[error("RDS Proxy does not support {0}.")]
+    Unsupported(&'static str),
+    #[error("This RDS Proxy requires TLS connections.")]
+    TlsRequired,
+    #[error(
+        "This RDS proxy has no credentials for the role {0}. Check the credentials for this role and try again."
+    )]
+    UnknownUser(String),
+    #[error("The password that was provided for the role {0} is wrong.")]
+    WrongPassword(String),
+    #[error(
+        "The IAM authentication failed for the role {0}. Check the IAM token for this role and try again."
+    )]
+    WrongToken(String),
+    #[error("{0}")]
+    NoTarget(&'static str),
+    #[error("Timed-out waiting to acquire database connection.")]
+    BorrowTimeout,
+    #[error("The statement was canceled while it waited for a database connection.")]
+    Canceled,
+    #[error("The connection was closed by KILL.")]
+    Killed,
+    #[error("The idle timeout of the RDS Proxy was exceeded.")]
+    IdleTimeout,
+    #[error("The database connection was lost. The open transaction was rolled back.")]
+    RolledBack,
+    #[error(
+        "The database connection was lost during a statement that may have committed. Its outcome is unknown."
+    )]
+    OutcomeUnknown,
+    #[error(
+        "The database connection was lost, with session state that cannot move to another one."
+    )]
+    StateLost,
+    /// A server's own error, in a login or in the restoration of a session. Only MySQL's have a number.
+    #[error("{message}")]
+    Server {
+        state: String,
+        number: u16,
+        message: String,
+    },
+}
+
+pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
+
+impl Failure {
+    /// The SQLSTATE, and MySQL's error number.
+    pub(crate) fn codes(&self) -> (&str, u16) {
+        match self {
+            Failure::Protocol(_) => ("08P01", 1835),
+            Failure::Unsupported(_) => ("0A000", 1235),
+            Failure::TlsRequired => ("28000", 3159),
+            Failure::UnknownUser(_) => ("28000", 1045),
+            Failure::WrongPassword(_) | Failure::WrongToken(_) => ("28P01", 1045),
+            Failure::NoTarget(_) | Failure::BorrowTimeout => ("08000", 9501),
+            Failure::Canceled => ("57014", 1317),
+            Failure::IdleTimeout => ("57P05", 4031),
+            // Drivers discard a connection after ER_SERVER_SHUTDOWN.
+            Failure::Io(_) | Failure::RolledBack | Failure::StateLost | Failure::Killed => {
+                ("08006", 1053)
+            }
+            Failure::OutcomeUnknown => ("08007", 1180),
+            Failure::Server { state, number, .. } => (state, *number),
+        }
+    }
+
+    /// Whether a server refused the user or the password.
+    pub fn is_refused_login(&self) -> bool {
+        matches!(self, Failure::Server { state, .. } if state.starts_with("28"))
+    }
+
+    /// Whether a server has no connection to spare.
+    pub(crate) fn is_server_full(&self) -> bool {
+        matches!(self.codes(), ("53300", _) | (_, 1040 | 1203 | 1226))
+    }
+
+    /// Whether a server is down, starts or stops. MySQL's 3032 is its offline mode.
+    pub fn is_server_away(&self) -> bool {
+        matches!(
+            self.codes(),
+            ("57P01" | "57P02" | "57P03", _) | (_, 1053 | 1927 | 3032)
+        )
+    }
+}

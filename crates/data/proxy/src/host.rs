@@ -1,0 +1,53 @@
+//! The services that a proxy needs from the process that runs it.
+
+use std::net::SocketAddr;
+
+use async_trait::async_trait;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use crate::config::Role;
+
+/// How a client proves who it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PasswordMethod {
+    /// SCRAM-SHA-256, or either of MySQL's two hashing plugins.
+    Default,
+    /// PostgreSQL's MD5.
+    Md5,
+    /// An IAM token, over TLS.
+    Token,
+}
+
+/// A database user that may log in.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Account {
+    /// The password at the servers.
+    pub password: String,
+    /// For clients.
+    pub method: PasswordMethod,
+}
+
+/// Secrets, certificates and the servers' nodes.
+#[async_trait]
+pub trait Host: Send + Sync {
+    /// The account as it was last read.
+    fn account(&self, user: &str) -> Option<Account>;
+
+    /// Reads the accounts again, after a failed login: a password may have been rotated.
+    async fn refresh_accounts(&self);
+
+    /// Checks an IAM token. The error is a sentence for the log.
+    fn check_token(&self, user: &str, token: &str) -> Result<(), String>;
+
+    /// TLS for clients. Waits for the first certificate.
+    async fn acceptor(&self) -> TlsAcceptor;
+
+    /// TLS for servers.
+    fn connector(&self) -> TlsConnector;
+
+    /// Called every second while clients wait for a server, which may be paused.
+    fn wake(&self, role: Role);
+
+    /// Delivers PostgreSQL's cancel request, unless it would end a commit's wait for the standby.
+    async fn cancel(&self, role: Role, server: SocketAddr, request: Vec<u8>);
+}

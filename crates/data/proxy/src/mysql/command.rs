@@ -1,0 +1,248 @@
+//! One command on a borrowed connection.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use mysql_common::constants::StatusFlags;
+
+use super::Connection;
+use super::connection::SESSION_STATUS;
+use super::effects::Effects;
+use super::packet::{com, error_in, put, put_command, put_error, read};
+use super::response::{Next, Response};
+use super::statements::{Statement, Statements, parse_prepared};
+use crate::failure::{Failure, Result};
+use crate::fields::Fields;
+use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
+use crate::pool::Lease;
+
+pub(super) struct Command {
+    pub(super) code: u8,
+    pub(super) argument: BytesMut,
+    /// The prepared statement that it names, if that exists.
+    pub(super) statement: Option<Arc<Statement>>,
+    pub(super) effects: Arc<Effects>,
+}
+
+impl Command {
+    pub(super) fn parse(mut packet: BytesMut, statements: &Statements) -> Result<Command> {
+        let (code, argument) = (Fields(&packet).byte()?, packet.split_off(1));
+        let statement = match code {
+            com::EXECUTE | com::LONG_DATA | com::RESET | com::FETCH => {
+                statements.get(Fields(&argument).u32_le()?)
+            }
+            _ => None,
+        };
+        let effects = match (code, &statement) {
+            (com::QUERY, _) => Arc::new(Effects::of(&argument)),
+            (com::EXECUTE, Some(statement)) => statement.effects.clone(),
+            (com::INIT_DB, _) => Arc::new(Effects {
+                changes_database: true,
+                ..Effects::default()
+            }),
+            (com::SET_OPTION, _) => Arc::new(Effects {
+                pin: Some("mysql_set_server_option"),
+                ..Effects::default()
+            }),
+            _ => Arc::default(),
+        };
+        Ok(Command {
+            code,
+            argument,
+            statement,
+            effects,
+        })
+    }
+
+    pub(super) fn runs_sql(&self) -> bool {
+        matches!(self.code, com::QUERY | com::EXECUTE)
+    }
+}
+
+/// A lease, and the client's state that only its connection has.
+pub(super) struct Held {
+    pub(super) lease: Lease<Connection>,
+    pub(super) pin: Option<&'static str>,
+    pub(super) changed_variables: BTreeSet<String>,
+    pub(super) has_changed_database: bool,
+    /// Whether the server's last statement was this client's.
+    pub(super) has_own_diagnostics: bool,
+    pub(super) has_warnings: bool,
+    /// Whether the present command has gone to the server, and whether its response is complete.
+    pub(super) is_sent: bool,
+    pub(super) is_answered: bool,
+    awaits_transaction: bool,
+    has_row_count: bool,
+    /// Statements with long data or an open cursor, by the client's ids.
+    pub(super) busy_statements: BTreeSet<u32>,
+}
+
+impl Held {
+    pub(super) fn new(lease: Lease<Connection>, has_own_diagnostics: bool) -> Held {
+        Held {
+            lease,
+            pin: None,
+            changed_variables: BTreeSet::new(),
+            has_changed_database: false,
+            has_own_diagnostics,
+            has_warnings: false,
+            is_sent: false,
+            is_answered: false,
+            awaits_transaction: false,
+            has_row_count: false,
+            busy_statements: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn in_transaction(&mut self) -> bool {
+        self.lease
+            .connection()
+            .status
+            .contains(StatusFlags::SERVER_STATUS_IN_TRANS)
+    }
+
+    /// Whether the client is in the middle of something, which a planned change lets it finish.
+    pub(super) fn is_busy(&mut self) -> bool {
+        self.in_transaction()
+            || self.awaits_transaction
+            || self.has_row_count
+            || !self.busy_statements.is_empty()
+    }
+
+    /// The error for the loss of the server between commands; none if the client lost nothing.
+    pub(super) fn loss(&mut self) -> Option<Failure> {
+        if self.in_transaction() {
+            return Some(Failure::RolledBack);
+        }
+        (self.is_busy()
+            || self.pin.is_some()
+            || self.has_changed_database
+            || !self.changed_variables.is_empty())
+        .then_some(Failure::StateLost)
+    }
+
+    /// Sends a command and relays its response.
+    pub(super) async fn run(
+        &mut self,
+        command: &Command,
+        client: &mut Peer,
+        statements: &mut Statements,
+    ) -> Result<()> {
+        let connection = self.lease.connection();
+        if command.code == com::PREPARE || command.statement.is_some() {
+            connection.close_statements(self.busy_statements.is_empty() && self.pin.is_none());
+        }
+        let mut argument = if command.code == com::EXECUTE {
+            statements.with_types(&command.argument)?
+        } else {
+            command.argument.to_vec()
+        };
+        if let Some(statement) = &command.statement {
+            match connection.id_of(statement).await {
+                Ok(id) => argument[..4].copy_from_slice(&id.to_le_bytes()),
+                Err(refusal @ Failure::Server { .. })
+                    if command.code != com::LONG_DATA && !refusal.is_server_away() =>
+                {
+                    put_error(client, &refusal);
+                    return Ok(());
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        connection.is_tainted |= command.effects.taints;
+        self.is_sent = true;
+        put_command(&mut connection.peer, command.code, &argument);
+        let response = relay(command, connection, client, statements).await?;
+        self.is_answered = true;
+        connection.status = response.status.unwrap_or(connection.status) & SESSION_STATUS;
+        self.note(command, &response)?;
+        if response.has_failed {
+            // An error may have opened or ended a transaction, and does not say so.
+            self.lease.connection().call(com::PING, b"").await?;
+        }
+        self.awaits_transaction &= !self.in_transaction();
+        Ok(client.flush().await?)
+    }
+
+    fn note(&mut self, command: &Command, response: &Response) -> Result<()> {
+        let effects = &command.effects;
+        self.pin = self.pin.or(effects.pin);
+        if response.has_succeeded {
+            self.changed_variables
+                .extend(effects.variables.iter().cloned());
+            self.has_changed_database |= effects.changes_database;
+            self.awaits_transaction = effects.prepares_transaction
+                || (self.awaits_transaction && !effects.ends_transaction);
+        }
+        // The id in the response may be an explicit one, which LAST_INSERT_ID() ignores.
+        if response.has_insert_id || effects.hides_insert_id {
+            self.changed_variables
+                .insert(String::from("last_insert_id"));
+        }
+        if command.runs_sql() {
+            self.has_row_count = effects.counts_rows && !effects.reads_counts;
+            self.has_warnings = response.has_warnings || response.has_failed;
+            self.has_own_diagnostics = true;
+        }
+        // Warnings quote values, and MariaDB keeps them across statements without tables.
+        self.lease.connection().is_tainted |= response.has_warnings || response.has_failed;
+        if command.statement.is_some() {
+            let id = Fields(&command.argument).u32_le()?;
+            let has_cursor = response.status.is_some_and(|status| {
+                status.contains(StatusFlags::SERVER_STATUS_CURSOR_EXISTS)
+                    && !status.contains(StatusFlags::SERVER_STATUS_LAST_ROW_SENT)
+            });
+            if has_cursor || command.code == com::LONG_DATA {
+                self.busy_statements.insert(id);
+            } else {
+                self.busy_statements.remove(&id);
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn relay(
+    command: &Command,
+    connection: &mut Connection,
+    client: &mut Peer,
+    statements: &mut Statements,
+) -> Result<Response> {
+    let (server, mut response) = (&mut connection.peer, Response::to(command.code));
+    server.flush().await?;
+    while response.next != Next::Nothing {
+        let mut packet = tokio::select! {
+            biased;
+            packet = read(server, MESSAGE_BYTES_MAX) => packet?,
+            failure = client.closed() => return Err(failure),
+        };
+        error_in(&packet)
+            .filter(Failure::is_server_away)
+            .map_or(Ok(()), Err)?;
+        let is_prepared = response.next == Next::Prepared;
+        response.feed(&packet)?;
+        if is_prepared && !response.has_failed {
+            let (id, parameters) = parse_prepared(&packet)?;
+            let statement = Arc::new(Statement {
+                sql: command.argument.to_vec(),
+                effects: Arc::new(Effects::of(&command.argument)),
+                parameters,
+            });
+            connection
+                .prepared
+                .push_back((Arc::downgrade(&statement), id));
+            packet[1..5].copy_from_slice(&statements.insert(statement)?.to_le_bytes());
+        }
+        put(client, &packet);
+        if client.buffers.output.len() > BACKLOG_BYTES {
+            client.flush().await?;
+        }
+        while response.next == Next::File && !packet.is_empty() {
+            packet = read(client, MESSAGE_BYTES_MAX).await?;
+            put(server, &packet);
+            server.flush().await?;
+        }
+    }
+    Ok(response)
+}

@@ -1,0 +1,245 @@
+//! A connection to a MySQL or MariaDB server.
+
+use std::net::SocketAddr;
+
+use bytes::BytesMut;
+use mysql_common::constants::{CapabilityFlags, StatusFlags};
+
+use super::login::{NATIVE, SHA2, UTF8MB4, flags_of, options, scramble};
+use super::packet::{EOF, NULL, OK, com, error_in, is_eof, put, put_command, put_error, read};
+use super::response::{Next, Response};
+use super::statements::Prepared;
+use super::variables::{CHARACTER_SET, Variables};
+use crate::failure::{Failure, Result};
+use crate::fields::{Fields, text};
+use crate::peer::{LOGIN_BYTES_MAX, MESSAGE_BYTES_MAX, Peer};
+use crate::pool::{Login, Pooled};
+use crate::registry::Client;
+use crate::shared::{Server, Shared};
+
+/// The flags that describe a session, and not its last statement. 0x8000 is MariaDB's ANSI_QUOTES.
+pub(super) const SESSION_STATUS: StatusFlags = StatusFlags::SERVER_STATUS_IN_TRANS
+    .union(StatusFlags::SERVER_STATUS_AUTOCOMMIT)
+    .union(StatusFlags::SERVER_STATUS_NO_BACKSLASH_ESCAPES)
+    .union(StatusFlags::from_bits_retain(0x8000));
+
+pub(crate) struct Connection {
+    pub(super) peer: Peer,
+    pub(super) thread_id: u32,
+    pub(super) is_mariadb: bool,
+    pub(super) status: StatusFlags,
+    pub(super) initial_status: StatusFlags,
+    /// The variables that a login sets and a reset may not.
+    pub(super) initial: Variables,
+    /// `init_connect` and the proxy's init query, which a reset undoes.
+    pub(super) scripts: Vec<Vec<u8>>,
+    /// The variables of its last client.
+    pub(super) variables: Variables,
+    /// Whether it may have other state of that client.
+    pub(super) is_tainted: bool,
+    pub(super) prepared: Prepared,
+    has_multi_statements: bool,
+    connections_max: usize,
+}
+
+impl Connection {
+    /// Runs a command of the proxy's own. Returns its last row, or the head of a prepared statement.
+    pub(super) async fn call(&mut self, command: u8, argument: &[u8]) -> Result<BytesMut> {
+        put_command(&mut self.peer, command, argument);
+        let (mut response, mut kept) = (Response::to(command), BytesMut::new());
+        while response.next != Next::Nothing {
+            let (kind, packet) = (
+                response.next,
+                read(&mut self.peer, MESSAGE_BYTES_MAX).await?,
+            );
+            error_in(&packet).map_or(Ok(()), Err)?;
+            response.feed(&packet)?;
+            if matches!(kind, Next::Row | Next::Prepared) && !is_eof(&packet) {
+                kept = packet;
+            }
+        }
+        self.status = response.status.unwrap_or(self.status) & SESSION_STATUS;
+        Ok(kept)
+    }
+
+    /// The values of some expressions, unaffected by `character_set_results` and `sql_select_limit`.
+    pub(super) async fn select(
+        &mut self,
+        expressions: &[impl AsRef<str>],
+    ) -> Result<Vec<Option<Vec<u8>>>> {
+        let columns = Vec::from_iter(
+            expressions
+                .iter()
+                .map(|it| format!("CAST({} AS BINARY)", it.as_ref())),
+        );
+        let row = self
+            .call(
+                com::QUERY,
+                format!("SELECT {} LIMIT 1", columns.join(",")).as_bytes(),
+            )
+            .await?;
+        let mut fields = Fields(&row);
+        let value = |_| match fields.0.first() {
+            Some(&NULL) => fields.byte().map(|_| None),
+            _ => fields.encoded_bytes().map(|value| Some(value.to_vec())),
+        };
+        columns.iter().map(value).collect()
+    }
+
+    pub(super) async fn run_script(&mut self, script: &[u8]) -> Result<()> {
+        const MULTI_STATEMENTS_ON: [u8; 2] = [0, 0];
+        const MULTI_STATEMENTS_OFF: [u8; 2] = [1, 0];
+        if script.trim_ascii().is_empty() {
+            return Ok(());
+        }
+        let needs_option = !self.has_multi_statements && script.contains(&b';');
+        if needs_option {
+            self.call(com::SET_OPTION, &MULTI_STATEMENTS_ON).await?;
+        }
+        self.call(com::QUERY, script).await?;
+        if needs_option {
+            self.call(com::SET_OPTION, &MULTI_STATEMENTS_OFF).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Pooled for Connection {
+    fn is_alive(&mut self) -> bool {
+        self.peer.is_silent()
+    }
+
+    fn connections_max(&self) -> usize {
+        self.connections_max
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        // Within LOAD DATA LOCAL, the server refuses this packet for its sequence number, or finds the file cut off.
+        self.peer.say_goodbye(&[1, 0, 0, 0, com::QUIT]);
+    }
+}
+
+impl Server for Connection {
+    type Cache = ();
+
+    fn plain_login(user: &str) -> Login {
+        Login {
+            user: user.to_owned(),
+            database: Vec::new(),
+            options: options(CapabilityFlags::CLIENT_MULTI_RESULTS, UTF8MB4),
+        }
+    }
+
+    async fn connect(
+        shared: &Shared<Self>,
+        address: SocketAddr,
+        login: &Login,
+        password: &str,
+    ) -> Result<Self> {
+        let mut peer = Peer::connect(address).await?;
+        let greeting = read(&mut peer, LOGIN_BYTES_MAX).await?;
+        error_in(&greeting).map_or(Ok(()), Err)?;
+        let mut fields = Fields(&greeting);
+        let (_protocol, version, thread_id) =
+            (fields.byte()?, text(fields.string()?), fields.u32_le()?);
+        let (head, _capabilities, tail) = (fields.bytes(8)?, fields.bytes(19)?, fields.string()?);
+        let plugin = if fields.0.starts_with(SHA2) {
+            SHA2
+        } else {
+            NATIVE
+        };
+        put(&mut peer, &login.options);
+        peer.start_tls(shared.host.connector(), address).await?;
+        let proof = scramble(plugin, &[head, tail].concat(), password);
+        put(
+            &mut peer,
+            &[
+                &login.options,
+                login.user.as_bytes(),
+                &[0, proof.len() as u8],
+                &proof,
+                &login.database,
+                &[0],
+                plugin,
+                &[0],
+            ]
+            .concat(),
+        );
+        authenticate(&mut peer, password).await?;
+        let mut connection = Connection {
+            peer,
+            thread_id,
+            is_mariadb: version.contains("MariaDB"),
+            status: StatusFlags::empty(),
+            initial_status: StatusFlags::empty(),
+            initial: Variables::new(),
+            scripts: Vec::new(),
+            variables: Variables::new(),
+            is_tainted: false,
+            prepared: Prepared::default(),
+            has_multi_statements: flags_of(&login.options)?
+                .contains(CapabilityFlags::CLIENT_MULTI_STATEMENTS),
+            connections_max: 0,
+        };
+        let init_query = shared.config().init_query.clone().into_bytes();
+        connection.run_script(&init_query).await?;
+        let mut facts = connection
+            .select(&["@@max_connections", "@@init_connect"])
+            .await?
+            .into_iter()
+            .flatten();
+        connection.connections_max = facts
+            .next()
+            .and_then(|it| text(&it).parse().ok())
+            .ok_or(Failure::Protocol("max_connections is no number"))?;
+        connection.scripts = facts.chain([init_query]).collect();
+        let names = CHARACTER_SET
+            .into_iter()
+            .chain(["sql_mode", "wait_timeout", "last_insert_id"])
+            .map(str::to_owned)
+            .collect();
+        connection.initial = connection.read_variables(&names).await?;
+        connection.initial_status = connection.status;
+        Ok(connection)
+    }
+
+    async fn serve(shared: &Shared<Self>, client: &Client, peer: &mut Peer) -> Result<()> {
+        tokio::select! {
+            ended = super::serve::serve(shared, client, peer) => ended,
+            () = client.killed.notified() => Err(Failure::Killed),
+        }
+    }
+
+    fn report(peer: &mut Peer, failure: &Failure) {
+        put_error(peer, failure);
+    }
+}
+
+/// The server's certificate was verified, so it may have the password itself.
+async fn authenticate(peer: &mut Peer, password: &str) -> Result<()> {
+    let clear = [password.as_bytes(), b"\0"].concat();
+    loop {
+        match &*read(peer, LOGIN_BYTES_MAX).await? {
+            [OK, ..] => return Ok(()),
+            // `caching_sha2_password` has the account in its cache, or does not.
+            [1, 3] => {}
+            [1, 4] => put(peer, &clear),
+            [EOF, switch @ ..] => {
+                let mut fields = Fields(switch);
+                match fields.string()? {
+                    plugin @ (NATIVE | SHA2) => {
+                        put(peer, &scramble(plugin, fields.bytes(20)?, password))
+                    }
+                    b"sha256_password" | super::login::CLEAR => put(peer, &clear),
+                    _ => return Err(Failure::Unsupported("this user's authentication plugin")),
+                }
+            }
+            other => {
+                return Err(error_in(other)
+                    .unwrap_or(Failure::Protocol("the server's response was not expected")));
+            }
+        }
+    }
+}

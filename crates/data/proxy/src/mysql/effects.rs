@@ -1,0 +1,205 @@
+//! How a query may change its session.
+
+use std::collections::BTreeSet;
+
+use super::variables::CHARACTER_SET;
+use crate::config::Protocol;
+use crate::fields::text;
+use crate::lexer::{END, Lexer, Token, WordBuffer};
+use crate::registry::CLIENT_IDS;
+
+/// More than a server has.
+const VARIABLES_MAX: usize = 1_000;
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Effects {
+    /// It may run stored code, which can leave any state behind.
+    pub(super) taints: bool,
+    pub(super) variables: BTreeSet<String>,
+    pub(super) changes_database: bool,
+    pub(super) pin: Option<&'static str>,
+    /// It leaves state for the next transaction, although the server reports none as open.
+    pub(super) prepares_transaction: bool,
+    /// It leaves a count for `FOUND_ROWS()`.
+    pub(super) counts_rows: bool,
+    /// It may change `LAST_INSERT_ID()`, and its response does not say so.
+    pub(super) hides_insert_id: bool,
+    pub(super) reads_counts: bool,
+    pub(super) reads_warnings: bool,
+    pub(super) ends_transaction: bool,
+    /// It may commit even within a transaction, as DDL does.
+    pub(super) may_commit: bool,
+    /// Idle connections would not notice it.
+    pub(super) renews_pool: bool,
+    /// A client of the proxy, and whether only its query is meant.
+    pub(super) kills: Option<(u32, bool)>,
+}
+
+impl Effects {
+    pub(super) fn of(sql: &[u8]) -> Effects {
+        // The meaning of these depends on `sql_mode` and the character set, so the tokens may be wrong.
+        let mut effects = Effects {
+            taints: memchr::memchr2(b'\\', b'"', sql).is_some(),
+            ..Effects::default()
+        };
+        let mut lexer = Lexer::new(sql, Protocol::Mysql);
+        let (mut previous, mut buffer) = (END, WordBuffer::default());
+        while let Some(token) = lexer.next() {
+            let word = token.lower(&mut buffer);
+            if previous == END && token != END {
+                effects.statement(word, lexer.clone());
+            }
+            let is_call = || lexer.peek() == Token::Symbol(b'(');
+            match (token, word) {
+                (Token::Symbol(b'('), _) => effects.taints |= previous.may_be_routine(),
+                // The others are `@@name` and `'user'@'host'`.
+                (Token::Symbol(b'@'), _)
+                    if previous != token
+                        && !matches!(previous, Token::Text(_) | Token::Quoted(_))
+                        && lexer.peek() != token =>
+                {
+                    effects.pin = Some("a user variable")
+                }
+                (_, b"temporary") if previous.is_any(&["create", "replace"]) => {
+                    effects.pin = Some("a temporary table")
+                }
+                (_, b"get_lock") => effects.pin = Some("GET_LOCK"),
+                (_, b"lastval") if is_call() => effects.pin = Some("LASTVAL"),
+                (_, b"value") if previous.is("previous") => effects.pin = Some("LASTVAL"),
+                (_, b"last_insert_id") if lexer.clone().nth(1) != Some(Token::Symbol(b')')) => {
+                    effects.add(&["last_insert_id"])
+                }
+                (_, b"call" | b"returning") => effects.hides_insert_id = true,
+                (_, b"sql_calc_found_rows") => effects.counts_rows = true,
+                (_, b"found_rows" | b"row_count") => {
+                    effects.reads_counts |= is_call() && !effects.may_commit
+                }
+                (
+                    _,
+                    b"warnings" | b"errors" | b"warning_count" | b"error_count" | b"diagnostics",
+                ) => effects.reads_warnings = true,
+                (_, b"update" | b"delete" | b"next" | b"nextval") => effects.taints = true,
+                _ => {}
+            }
+            previous = token;
+        }
+        effects
+    }
+
+    fn add(&mut self, names: &[&str]) {
+        self.variables
+            .extend(names.iter().map(|name| (*name).to_owned()));
+    }
+
+    fn statement(&mut self, verb: &[u8], mut rest: Lexer<'_>) {
+        let is_query = matches!(verb, b"select" | b"with" | b"show");
+        self.may_commit |= !is_query
+            && !matches!(
+                verb,
+                b"insert" | b"update" | b"delete" | b"replace" | b"savepoint" | b"release"
+            );
+        // MariaDB runs compound statements: BEGIN NOT ATOMIC.
+        self.taints |= !is_query
+            && (!matches!(verb, b"begin" | b"start" | b"commit" | b"rollback" | b"set")
+                || rest.peek().is_any(&["not", "statement"]));
+        match verb {
+            b"set" => self.set(rest),
+            b"use" => self.changes_database = true,
+            b"savepoint" => self.prepares_transaction = true,
+            b"commit" | b"rollback" => {
+                self.ends_transaction = !rest.take(2).any(|token| token.is("to"))
+            }
+            b"lock" | b"backup" => self.pin = Some("a table lock"),
+            b"flush"
+                if rest
+                    .clone()
+                    .take_while(|token| *token != END)
+                    .any(|token| token.is_any(&["lock", "export"])) =>
+            {
+                self.pin = Some("a table lock")
+            }
+            b"prepare" | b"execute" => self.pin = Some("PREPARE in SQL"),
+            b"handler" => self.pin = Some("HANDLER"),
+            b"xa" => self.pin = Some("an XA transaction"),
+            b"grant" | b"revoke" => self.renews_pool = true,
+            b"drop" | b"alter" if rest.peek().is_any(&["database", "schema", "user"]) => {
+                (self.changes_database, self.renews_pool) = (true, true)
+            }
+            b"kill" => {
+                let is_query = !rest.eat("connection") && rest.eat("query");
+                let id = rest
+                    .token()
+                    .name()
+                    .and_then(|digits| text(digits).parse().ok());
+                self.kills = id
+                    .filter(|id| CLIENT_IDS.contains(id))
+                    .map(|id| (id, is_query));
+            }
+            _ => {}
+        }
+    }
+
+    fn set(&mut self, mut rest: Lexer<'_>) {
+        if rest.peek().is_any(&["statement", "password", "default"]) {
+            return;
+        }
+        let mut depth = 0;
+        let mut has_more = self.assignment(&mut rest);
+        while has_more {
+            match rest.token() {
+                END => return,
+                Token::Symbol(b'(') => depth += 1,
+                Token::Symbol(b')') => depth -= 1,
+                Token::Symbol(b',') if depth == 0 => has_more = self.assignment(&mut rest),
+                _ => {}
+            }
+        }
+    }
+
+    /// Reads the left side of an assignment. False if no other can follow.
+    fn assignment(&mut self, rest: &mut Lexer<'_>) -> bool {
+        let has_prefix = rest.eat_symbol(b'@');
+        if has_prefix && !rest.eat_symbol(b'@') {
+            return true;
+        }
+        let is_session = rest.eat("session") || rest.eat("local");
+        rest.eat_symbol(b'.');
+        let Some(name) = rest.peek().name() else {
+            self.pin = Some("a SET statement that the proxy cannot read");
+            return false;
+        };
+        match text(name).to_ascii_lowercase().as_str() {
+            "transaction" => {
+                if is_session {
+                    self.add(&["transaction_isolation", "transaction_read_only"]);
+                } else {
+                    self.prepares_transaction = true;
+                }
+                return false;
+            }
+            "transaction_isolation" | "transaction_read_only" | "tx_isolation" | "tx_read_only" => {
+                self.prepares_transaction |= has_prefix && !is_session;
+                self.add(&["transaction_isolation", "transaction_read_only"]);
+            }
+            "global" | "persist" | "persist_only" => self.renews_pool = true,
+            // Each response reports it.
+            "autocommit" => {}
+            "names" | "character" | "charset" | "char" | "character_set_connection" => {
+                self.add(&CHARACTER_SET)
+            }
+            "identity" => self.add(&["last_insert_id"]),
+            "role" | "resource" | "authorization" => self.pin = Some("SET ROLE"),
+            "timestamp" | "insert_id" | "rand_seed1" | "rand_seed2" | "gtid_next" | "profiling"
+            | "optimizer_trace" => self.pin = Some("a variable that cannot be copied"),
+            name if self.variables.len() < VARIABLES_MAX
+                && name
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') =>
+            {
+                self.add(&[name])
+            }
+            _ => self.pin = Some("a SET statement that the proxy cannot read"),
+        }
+        true
+    }
+}

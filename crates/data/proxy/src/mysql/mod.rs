@@ -1,0 +1,15 @@
+//! The protocol of MySQL and MariaDB. A client sends one command and reads its response, so a session is sequential.
+
+mod command;
+mod connection;
+mod effects;
+mod login;
+mod packet;
+mod response;
+mod serve;
+mod statements;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+pub(crate) use connection::Connection;

@@ -1,0 +1,108 @@
+//! Finds the end of a command's response, packet by packet.
+
+use mysql_common::constants::StatusFlags;
+
+use super::packet::{EOF, ERR, End, LOCAL_INFILE, OK, com, is_eof};
+use crate::failure::Result;
+use crate::fields::Fields;
+
+/// The next packet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    Result,
+    Column,
+    Row,
+    /// The first of the response to a PREPARE.
+    Prepared,
+    /// So many, of any kind.
+    Packets(usize),
+    /// The client's file, and then a result.
+    File,
+    Nothing,
+}
+
+pub(super) struct Response {
+    pub(super) next: Next,
+    /// None after an error, which carries no status.
+    pub(super) status: Option<StatusFlags>,
+    pub(super) has_failed: bool,
+    /// Whether any statement has succeeded.
+    pub(super) has_succeeded: bool,
+    pub(super) has_warnings: bool,
+    pub(super) has_insert_id: bool,
+}
+
+impl Response {
+    pub(super) fn to(command: u8) -> Response {
+        let next = match command {
+            com::PREPARE => Next::Prepared,
+            com::FETCH | com::FIELD_LIST => Next::Row,
+            com::STATISTICS => Next::Packets(1),
+            com::LONG_DATA => Next::Nothing,
+            _ => Next::Result,
+        };
+        Response {
+            next,
+            status: None,
+            has_failed: false,
+            has_succeeded: false,
+            has_warnings: false,
+            has_insert_id: false,
+        }
+    }
+
+    pub(super) fn feed(&mut self, packet: &[u8]) -> Result<()> {
+        let mut fields = Fields(packet);
+        self.next = match (self.next, fields.byte()?) {
+            (_, ERR) => {
+                (self.has_failed, self.status) = (true, None);
+                Next::Nothing
+            }
+            (Next::Result | Next::File, OK | EOF) => self.end(packet)?,
+            (Next::Result | Next::File, LOCAL_INFILE) => Next::File,
+            (Next::Result | Next::File, _) => Next::Column,
+            // The rows of a cursor are fetched by further commands.
+            (Next::Column, _)
+                if is_eof(packet)
+                    && End::parse(packet)?
+                        .status
+                        .contains(StatusFlags::SERVER_STATUS_CURSOR_EXISTS) =>
+            {
+                self.end(packet)?
+            }
+            (Next::Column, _) if is_eof(packet) => Next::Row,
+            (Next::Row, _) if is_eof(packet) => self.end(packet)?,
+            (Next::Prepared, _) => {
+                let (_id, columns, parameters) =
+                    (fields.u32_le()?, fields.u16_le()?, fields.u16_le()?);
+                let with_eof = |count: u16| usize::from(count) + usize::from(count > 0);
+                packets(with_eof(columns) + with_eof(parameters))
+            }
+            (Next::Packets(left), _) => packets(left - 1),
+            (same, _) => same,
+        };
+        Ok(())
+    }
+
+    fn end(&mut self, packet: &[u8]) -> Result<Next> {
+        let end = End::parse(packet)?;
+        (self.status, self.has_succeeded) = (Some(end.status), true);
+        self.has_warnings |= end.has_warnings;
+        self.has_insert_id |= end.has_insert_id;
+        Ok(
+            if end.status.contains(StatusFlags::SERVER_MORE_RESULTS_EXISTS) {
+                Next::Result
+            } else {
+                Next::Nothing
+            },
+        )
+    }
+}
+
+fn packets(count: usize) -> Next {
+    if count == 0 {
+        Next::Nothing
+    } else {
+        Next::Packets(count)
+    }
+}

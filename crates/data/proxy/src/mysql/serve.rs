@@ -1,0 +1,378 @@
+//! One client's session: when it borrows a connection, and when it gives it back.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use mysql_common::constants::StatusFlags;
+use tokio::time::{sleep, timeout};
+
+use super::Connection;
+use super::command::{Command, Held};
+use super::login::{Claim, Handshake};
+use super::packet::{com, put_error, put_ok, take};
+use super::statements::Statements;
+use super::variables::Variables;
+use crate::failure::{Failure, Result};
+use crate::fields::{Fields, text};
+use crate::peer::{MESSAGE_BYTES_MAX, Peer};
+use crate::pool::{Login, Standing};
+use crate::registry::Client;
+use crate::shared::{LOGIN_WITHIN, Server, Shared};
+
+/// A connection stays so long for SHOW WARNINGS or ROW_COUNT(), whose values no other connection can be given.
+const LINGER: Duration = Duration::from_millis(20);
+
+struct Session<'a> {
+    shared: &'a Shared<Connection>,
+    client: &'a Client,
+    peer: &'a mut Peer,
+    /// With the present database.
+    login: Arc<Login>,
+    status: StatusFlags,
+    variables: Variables,
+    statements: Statements,
+    held: Option<Held>,
+    last_lease: u64,
+    /// Whether the last lease ended without a query of the proxy's own.
+    left_diagnostics: bool,
+    /// The response to the next command, after the server was lost between two.
+    loss: Option<Failure>,
+}
+
+pub(super) async fn serve(
+    shared: &Shared<Connection>,
+    client: &Client,
+    peer: &mut Peer,
+) -> Result<()> {
+    let handshake = Handshake::new(shared.config().server_version.clone());
+    let login = timeout(
+        LOGIN_WITHIN,
+        Box::pin(handshake.log_in(shared, peer, client.id)),
+    )
+    .await
+    .map_err(io::Error::from)??;
+    let mut session = Session {
+        shared,
+        client,
+        peer,
+        login: Arc::new(login),
+        status: StatusFlags::empty(),
+        variables: Variables::new(),
+        statements: Statements::default(),
+        held: None,
+        last_lease: 0,
+        left_diagnostics: false,
+        loss: None,
+    };
+    session.begin().await?;
+    loop {
+        let command = session.next_command().await?;
+        match command.code {
+            com::QUIT => {
+                session.release().await;
+                return Ok(());
+            }
+            com::CLOSE => session.close_statement(Fields(&command.argument).u32_le()?),
+            com::RESET_CONNECTION => session.begin().await?,
+            com::CHANGE_USER => {
+                let claim = Claim::parse_change(&command.argument, &session.login)?;
+                session.release().await;
+                let login = timeout(
+                    LOGIN_WITHIN,
+                    handshake.authenticate(shared, session.peer, claim),
+                )
+                .await
+                .map_err(io::Error::from)??;
+                session.login = Arc::new(login);
+                session.begin().await?;
+            }
+            _ => session.perform(&command).await?,
+        }
+    }
+}
+
+fn refusal(number: u16, message: &str) -> Failure {
+    Failure::Server {
+        state: String::from("HY000"),
+        number,
+        message: message.to_owned(),
+    }
+}
+
+impl Session<'_> {
+    /// Starts with no state. The borrow lets the server refuse the user or the database.
+    async fn begin(&mut self) -> Result<()> {
+        self.statements.clear();
+        if let Some(held) = &mut self.held
+            && held.has_changed_database
+        {
+            self.login = database_of(held).await?;
+        }
+        self.release().await;
+        self.client.detach();
+        (self.held, self.loss, self.last_lease, self.variables) = (None, None, 0, Variables::new());
+        self.client.set_user(&self.login.user);
+        let mut lease = self
+            .shared
+            .borrow(self.client, self.peer, &self.login, 0)
+            .await?;
+        self.status = lease.connection().initial_status;
+        lease.release();
+        put_ok(self.peer, self.status);
+        Ok(())
+    }
+
+    async fn next_command(&mut self) -> Result<Command> {
+        let idle_max = self.shared.config().idle_client_timeout;
+        loop {
+            if let Some(packet) = take(self.peer, MESSAGE_BYTES_MAX)? {
+                return Command::parse(packet, &self.statements);
+            }
+            let Some(held) = &mut self.held else {
+                self.peer.idle(idle_max).await?;
+                continue;
+            };
+            held.lease.set_pin(held.pin);
+            let (is_busy, mut server) = (held.is_busy(), held.lease.server.clone());
+            let is_free = !is_busy && held.pin.is_none();
+            if is_free && !held.has_warnings && self.shared.pool(self.client.role).has_waiters() {
+                self.release().await;
+                continue;
+            }
+            tokio::select! {
+                biased;
+                _ = held.lease.connection().peer.fill() => self.lose(),
+                () = server.falls_to(if is_busy { Standing::Gone } else { Standing::Draining }), if !is_free => self.lose(),
+                read = self.peer.idle(idle_max) => read?,
+                () = sleep(LINGER), if is_free => self.release().await,
+            }
+        }
+    }
+
+    fn lose(&mut self) {
+        self.client.detach();
+        self.loss = self.held.take().and_then(|mut held| held.loss());
+    }
+
+    /// Gives the connection back, unless the client needs it.
+    async fn release(&mut self) {
+        let Some(mut held) = self
+            .held
+            .take_if(|held| !held.is_busy() && held.pin.is_none())
+        else {
+            return;
+        };
+        let mut server = held.lease.server.clone();
+        let saved = tokio::select! {
+            biased;
+            saved = self.save_state(&mut held) => saved,
+            () = server.falls_to(Standing::Gone) => Err(Failure::StateLost),
+        };
+        match saved {
+            Ok(()) if held.pin.is_some() => self.held = Some(held),
+            Ok(()) => {
+                held.lease.connection().peer.shrink();
+                if self.client.detach() {
+                    held.lease.release();
+                }
+            }
+            Err(failure @ Failure::Server { .. }) if !failure.is_server_away() => {
+                held.pin = Some("its variables could not be read");
+                self.held = Some(held);
+            }
+            Err(_) => {
+                self.held = Some(held);
+                self.lose();
+            }
+        }
+    }
+
+    async fn save_state(&mut self, held: &mut Held) -> Result<()> {
+        self.left_diagnostics = held.has_own_diagnostics
+            && held.changed_variables.is_empty()
+            && !held.has_changed_database;
+        if !held.changed_variables.is_empty() {
+            let connection = held.lease.connection();
+            self.variables
+                .extend(connection.read_variables(&held.changed_variables).await?);
+            connection.variables = self.variables.clone();
+        }
+        if held.has_changed_database {
+            let login = database_of(held).await?;
+            if login != self.login && !self.statements.is_empty() {
+                held.pin = Some("prepared statements of another database");
+            }
+            (self.login, held.lease.login) = (login.clone(), login);
+        }
+        Ok(())
+    }
+
+    /// Borrows a connection, and gives it the client's state.
+    async fn borrow(&mut self) -> Result<Held> {
+        loop {
+            let mut lease = self
+                .shared
+                .borrow(self.client, self.peer, &self.login, self.last_lease)
+                .await?;
+            let is_continued =
+                lease.previous == Some(std::mem::replace(&mut self.last_lease, lease.number));
+            let (mut server, connection) = (lease.server.clone(), lease.connection());
+            if !is_continued
+                && (connection.is_tainted
+                    || connection.variables != self.variables
+                    || connection.status != self.status)
+            {
+                tokio::select! {
+                    restored = connection.restore(&self.variables, self.status) => match restored {
+                        Err(failure) if failure.is_server_away() => continue,
+                        other => other?,
+                    },
+                    () = server.falls_to(Standing::Gone) => continue,
+                }
+            }
+            self.client.attach((
+                server.address,
+                Bytes::from(connection.thread_id.to_string()),
+            ));
+            return Ok(Held::new(lease, is_continued && self.left_diagnostics));
+        }
+    }
+
+    fn close_statement(&mut self, id: u32) {
+        self.statements.remove(id);
+        if let Some(held) = &mut self.held {
+            held.busy_statements.remove(&id);
+        }
+    }
+
+    async fn perform(&mut self, command: &Command) -> Result<()> {
+        if !command.effects.reads_counts && !command.effects.reads_warnings {
+            self.release().await;
+        }
+        if command.code == com::LONG_DATA && (self.loss.is_some() || command.statement.is_none()) {
+            // It has no response. The EXECUTE gets the error.
+            return Ok(());
+        }
+        self.loss.take().map_or(Ok(()), Err)?;
+        let outcome = match (command.code, command.effects.kills) {
+            (_, Some((id, is_query))) => Box::pin(self.kill(id, is_query)).await,
+            // A pool's health checks must not keep a serverless cluster awake.
+            (com::PING, _) if self.held.is_none() => Ok(()),
+            (com::EXECUTE | com::RESET | com::FETCH, _) if command.statement.is_none() => {
+                Err(refusal(1243, "Unknown prepared statement handler"))
+            }
+            (
+                com::QUERY
+                | com::INIT_DB
+                | com::FIELD_LIST
+                | com::STATISTICS
+                | com::PING
+                | com::PREPARE..=com::FETCH,
+                _,
+            ) => return self.forward(command).await,
+            _ => Err(Failure::Unsupported("this command")),
+        };
+        match outcome {
+            Ok(()) => put_ok(self.peer, self.status),
+            Err(failure) => put_error(self.peer, &failure),
+        }
+        Ok(())
+    }
+
+    async fn forward(&mut self, command: &Command) -> Result<()> {
+        let effects = &command.effects;
+        if effects.renews_pool {
+            self.shared.renew();
+        }
+        loop {
+            let held = match self.held.take() {
+                Some(held) => held,
+                None => self.borrow().await?,
+            };
+            let held = self.held.insert(held);
+            if effects.reads_counts && !held.has_own_diagnostics {
+                held.pin = Some("ROW_COUNT() or FOUND_ROWS() outside a transaction");
+                put_error(
+                    self.peer,
+                    &Failure::Unsupported("ROW_COUNT() or FOUND_ROWS() of an earlier transaction"),
+                );
+                return Ok(());
+            }
+            let commits_itself = !held.in_transaction()
+                && self.status.contains(StatusFlags::SERVER_STATUS_AUTOCOMMIT);
+            let mut server = held.lease.server.clone();
+            (held.is_sent, held.is_answered) = (false, false);
+            let outcome = tokio::select! {
+                biased;
+                () = server.falls_to(Standing::Gone) => Err(Failure::StateLost),
+                outcome = held.run(command, self.peer, &mut self.statements) => outcome,
+            };
+            self.status = held.lease.connection().status;
+            match outcome {
+                Err(failure) if failure.is_server_away() => {
+                    tracing::debug!(%failure, "a command was interrupted")
+                }
+                other => return other,
+            }
+            if held.is_answered {
+                self.lose();
+                self.loss.get_or_insert(Failure::StateLost);
+                return Ok(());
+            }
+            if held.is_sent {
+                let may_commit = command.runs_sql() && (commits_itself || effects.may_commit);
+                return Err(if may_commit {
+                    Failure::OutcomeUnknown
+                } else {
+                    Failure::RolledBack
+                });
+            }
+            self.lose();
+            self.loss.take().map_or(Ok(()), Err)?;
+        }
+    }
+
+    /// Drivers cancel a query by the id of the greeting, which is the proxy's own. The pool may be full of such queries.
+    async fn kill(&mut self, id: u32, is_query: bool) -> Result<()> {
+        let victim = self
+            .shared
+            .clients
+            .find(id)
+            .filter(|victim| victim.is_user(&self.login.user));
+        let victim = victim.ok_or_else(|| refusal(1094, &format!("Unknown thread id: {id}")))?;
+        if let Some((server, thread)) = victim.cancel() {
+            let mut connection = self
+                .shared
+                .connect(server, &Connection::plain_login(&self.login.user))
+                .await?;
+            connection
+                .call(
+                    com::QUERY,
+                    format!("KILL QUERY {}", text(&thread)).as_bytes(),
+                )
+                .await?;
+        }
+        if !is_query {
+            victim.killed.notify_one();
+        }
+        Ok(())
+    }
+}
+
+/// The lease's login, with the database that its connection has now.
+async fn database_of(held: &mut Held) -> Result<Arc<Login>> {
+    let database = held
+        .lease
+        .connection()
+        .select(&["DATABASE()"])
+        .await?
+        .pop()
+        .flatten()
+        .unwrap_or_default();
+    Ok(Arc::new(Login {
+        database,
+        ..Login::clone(&held.lease.login)
+    }))
+}

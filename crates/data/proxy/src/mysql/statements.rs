@@ -1,0 +1,123 @@
+//! Prepared statements. A client has them by the proxy's ids, and each connection by its own.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Weak};
+
+use super::Connection;
+use super::effects::Effects;
+use super::packet::{com, put_command};
+use crate::failure::{Failure, Result};
+use crate::fields::Fields;
+
+const CLIENT_BYTES_MAX: usize = 64 << 20;
+const OVERHEAD_BYTES: usize = 256;
+/// All connections share the server's `max_prepared_stmt_count`.
+const SERVER_STATEMENTS_MAX: usize = 100;
+
+pub(super) struct Statement {
+    pub(super) sql: Vec<u8>,
+    pub(super) effects: Arc<Effects>,
+    pub(super) parameters: usize,
+}
+
+/// One client's statements, each with the types of its last execution.
+#[derive(Default)]
+pub(super) struct Statements {
+    by_id: HashMap<u32, (Arc<Statement>, Vec<u8>)>,
+    last_id: u32,
+    bytes: usize,
+}
+
+impl Statements {
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    pub(super) fn get(&self, id: u32) -> Option<Arc<Statement>> {
+        self.by_id.get(&id).map(|(statement, _)| statement.clone())
+    }
+
+    pub(super) fn insert(&mut self, statement: Arc<Statement>) -> Result<u32> {
+        self.bytes += statement.sql.len() + OVERHEAD_BYTES;
+        let id = self
+            .last_id
+            .checked_add(1)
+            .filter(|_| self.bytes <= CLIENT_BYTES_MAX);
+        self.last_id = id.ok_or(Failure::Unsupported(
+            "more than 64 MiB of prepared statements in one session",
+        ))?;
+        self.by_id.insert(self.last_id, (statement, Vec::new()));
+        Ok(self.last_id)
+    }
+
+    pub(super) fn remove(&mut self, id: u32) {
+        self.bytes -= self
+            .by_id
+            .remove(&id)
+            .map_or(0, |(statement, _)| statement.sql.len() + OVERHEAD_BYTES);
+    }
+
+    pub(super) fn clear(&mut self) {
+        (self.by_id, self.bytes) = (HashMap::new(), 0);
+    }
+
+    /// The argument of an EXECUTE with its types. A client sends them only when they change, but the server may be another one.
+    pub(super) fn with_types(&mut self, argument: &[u8]) -> Result<Vec<u8>> {
+        let found = self.by_id.get_mut(&Fields(argument).u32_le()?);
+        let Some((statement, types)) = found.filter(|(statement, _)| statement.parameters > 0)
+        else {
+            return Ok(argument.to_vec());
+        };
+        let mut fields = Fields(argument);
+        // Id, flags, iterations, and the bitmap of NULLs.
+        let head = fields.bytes(9 + statement.parameters.div_ceil(8))?;
+        if fields.byte()? != 0 {
+            *types = fields.bytes(2 * statement.parameters)?.to_vec();
+        }
+        Ok([head, &[u8::from(!types.is_empty())], types, fields.0].concat())
+    }
+}
+
+/// One connection's statements. The most recently used one is last.
+pub(super) type Prepared = VecDeque<(Weak<Statement>, u32)>;
+
+impl Connection {
+    /// Closes the statements that their clients have closed. With `trims`, it closes the oldest others too.
+    pub(super) fn close_statements(&mut self, trims: bool) {
+        let mut left = self.prepared.len();
+        self.prepared.retain(|(statement, id)| {
+            let stays = statement.strong_count() > 0 && (!trims || left < SERVER_STATEMENTS_MAX);
+            if !stays {
+                left -= 1;
+                put_command(&mut self.peer, com::CLOSE, &id.to_le_bytes());
+            }
+            stays
+        });
+    }
+
+    /// This connection's id for a statement, which it prepares if need be.
+    pub(super) async fn id_of(&mut self, statement: &Arc<Statement>) -> Result<u32> {
+        let at = self
+            .prepared
+            .iter()
+            .rposition(|(known, _)| known.as_ptr() == Arc::as_ptr(statement));
+        let id = match at.and_then(|at| self.prepared.remove(at)) {
+            Some((_, id)) => id,
+            None => parse_prepared(&self.call(com::PREPARE, &statement.sql).await?)?.0,
+        };
+        self.prepared.push_back((Arc::downgrade(statement), id));
+        Ok(id)
+    }
+}
+
+/// A new statement's id and number of parameters.
+pub(super) fn parse_prepared(packet: &[u8]) -> Result<(u32, usize)> {
+    let mut fields = Fields(packet);
+    let (_ok, id, _columns, parameters) = (
+        fields.byte()?,
+        fields.u32_le()?,
+        fields.u16_le()?,
+        fields.u16_le()?,
+    );
+    Ok((id, parameters.into()))
+}

@@ -1,0 +1,113 @@
+//! The parsers, on examples and on generated input.
+
+use std::sync::Arc;
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+use super::command::Command;
+use super::effects::Effects;
+use super::login::Claim;
+use super::packet::{put, take};
+use super::response::{Next, Response};
+use super::statements::{Statement, Statements};
+use crate::peer::Peer;
+
+fn with_one_parameter() -> Statements {
+    let mut statements = Statements::default();
+    statements
+        .insert(Arc::new(Statement {
+            sql: Vec::new(),
+            effects: Arc::default(),
+            parameters: 1,
+        }))
+        .unwrap();
+    statements
+}
+
+#[test]
+fn variables_follow_and_other_state_pins() {
+    for (sql, variables, pins) in [
+        (
+            "SET @@SESSION.sql_mode = CONCAT(@@sql_mode, ',x'), Time_Zone = '+1:00', autocommit = 0",
+            "sql_mode time_zone",
+            false,
+        ),
+        (
+            "/*!40101 SET `unique_checks` = 0 */",
+            "unique_checks",
+            false,
+        ),
+        (
+            "set session transaction read only, isolation level serializable",
+            "transaction_isolation transaction_read_only",
+            false,
+        ),
+        ("update t set a = '@', temporary = 1", "", false),
+        ("create user 'a'@'%'", "", false),
+        ("select last_insert_id(5)", "last_insert_id", false),
+        ("select @a := 1", "", true),
+        ("do 1; lock tables t read", "", true),
+        ("set timestamp = 1", "", true),
+    ] {
+        let effects = Effects::of(sql.as_bytes());
+        assert_eq!(
+            (
+                Vec::from_iter(effects.variables).join(" ").as_str(),
+                effects.pin.is_some()
+            ),
+            (variables, pins),
+            "{sql}"
+        );
+    }
+}
+
+#[test]
+fn an_execution_without_types_gets_the_last_ones() {
+    let (mut statements, head) = (with_one_parameter(), &[1, 0, 0, 0, 0, 1, 0, 0, 0, 0][..]);
+    statements
+        .with_types(&[head, &[1, 8, 0, 5]].concat())
+        .unwrap();
+    assert_eq!(
+        statements.with_types(&[head, &[0, 6]].concat()).unwrap(),
+        [head, &[1, 8, 0, 6]].concat()
+    );
+}
+
+#[test]
+fn packets_survive_framing_at_its_boundary() {
+    for length in [0, 0xff_fffe, 0xff_ffff, 0x100_0000] {
+        let (mut peer, packet) = (Peer::new(tokio::io::empty()), vec![7; length]);
+        put(&mut peer, &packet);
+        peer.buffers.input = peer.buffers.output.split();
+        assert!(take(&mut peer, length).is_err());
+        assert!(
+            take(&mut peer, usize::MAX).unwrap().unwrap() == packet
+                && peer.buffers.input.is_empty()
+        );
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(2_000))]
+
+    #[test]
+    fn names_of_variables_are_safe_in_sql(sql in r#"(set |session|a|é|kill |/\*!|[-@'"`#*/(),.;=\\ ]){0,20}"#) {
+        let names = String::from_iter(Effects::of(sql.as_bytes()).variables);
+        prop_assert!(names.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'));
+    }
+
+    #[test]
+    fn any_packet_is_read_or_refused(command in 0_u8..32, packets in vec(vec(prop_oneof![0_u8..3, 0x16_u8..0x1d, 0xfb_u8..], 0..48), 0..6)) {
+        let (mut response, mut statements) = (Response::to(command), with_one_parameter());
+        for packet in &packets {
+            prop_assert!(response.feed(packet).is_err() || response.next != Next::Packets(0));
+            for claim in [Claim::parse(packet), Claim::parse_change(packet, &Default::default())].into_iter().flatten() {
+                prop_assert!(!claim.login.user.contains('\0') && !claim.login.database.contains(&0));
+            }
+            prop_assert!(Command::parse(packet[..].into(), &statements).is_err() || !packet.is_empty());
+            let execution = [&[1, 0, 0, 0], &packet[..]].concat();
+            prop_assert!(statements.with_types(&execution).map_or(true, |typed| typed.len() >= execution.len()));
+        }
+    }
+}

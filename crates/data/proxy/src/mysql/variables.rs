@@ -1,0 +1,79 @@
+//! Session variables, read from one connection and set on another.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mysql_common::constants::StatusFlags;
+
+use super::Connection;
+use super::packet::com;
+use crate::failure::Result;
+use crate::fields::text;
+
+/// SQL literals by the variables' names. In this order, a collation follows its character set.
+pub(super) type Variables = BTreeMap<String, String>;
+
+/// The variables of `SET NAMES`.
+pub(super) const CHARACTER_SET: [&str; 3] = [
+    "character_set_client",
+    "character_set_results",
+    "collation_connection",
+];
+
+impl Connection {
+    /// The names have only letters, digits and underscores.
+    pub(super) async fn read_variables(&mut self, names: &BTreeSet<String>) -> Result<Variables> {
+        // MariaDB got MySQL's names for these two in 11.1.
+        let own_name = |name: &String| match name.strip_prefix("transaction_") {
+            Some(rest @ ("isolation" | "read_only")) if self.is_mariadb => format!("tx_{rest}"),
+            _ => name.clone(),
+        };
+        let names = Vec::from_iter(names.iter().map(own_name));
+        let expressions = Vec::from_iter(names.iter().flat_map(|name| {
+            [
+                format!("@@session.{name}"),
+                format!("CHARSET(@@session.{name})"),
+            ]
+        }));
+        let values = self.select(&expressions).await?;
+        let literal = |pair: &[Option<Vec<u8>>]| match pair {
+            [Some(value), Some(charset)]
+                if charset == b"binary" && text(value).parse::<f64>().is_ok() =>
+            {
+                text(value)
+            }
+            [Some(value), _] => format!("_utf8mb4 x'{}'", hex::encode(value)),
+            _ => String::from("NULL"),
+        };
+        Ok(names
+            .into_iter()
+            .zip(values.chunks(2).map(literal))
+            .collect())
+    }
+
+    /// Removes all state of the last client, and sets that of the next.
+    pub(super) async fn restore(
+        &mut self,
+        variables: &Variables,
+        status: StatusFlags,
+    ) -> Result<()> {
+        self.call(com::RESET_CONNECTION, b"").await?;
+        self.prepared.clear();
+        for script in self.scripts.clone() {
+            self.run_script(&script).await?;
+        }
+        let assignments = String::from_iter(
+            self.initial
+                .iter()
+                .chain(variables)
+                .map(|(name, value)| format!(",@@session.{name}={value}")),
+        );
+        let autocommit = u8::from(status.contains(StatusFlags::SERVER_STATUS_AUTOCOMMIT));
+        self.call(
+            com::QUERY,
+            format!("SET autocommit={autocommit}{assignments}").as_bytes(),
+        )
+        .await?;
+        (self.variables, self.is_tainted) = (variables.clone(), false);
+        Ok(())
+    }
+}

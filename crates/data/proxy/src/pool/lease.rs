@@ -1,0 +1,162 @@
+//! One client's use of one connection.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use quorate_base::Epoch;
+use tokio::sync::watch;
+
+use super::lend::{Pool, PoolState};
+use super::state::{Grant, Idle, Login, Pooled};
+use crate::config::Route;
+
+/// The place of a lease's server in the present route, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    Target,
+    Retiring,
+    Draining,
+    Gone,
+}
+
+/// Follows the standing of one server.
+#[derive(Clone)]
+pub(crate) struct ServerWatch {
+    pub(crate) address: SocketAddr,
+    epoch: Epoch,
+    route: watch::Receiver<Route>,
+}
+
+impl ServerWatch {
+    pub(crate) fn standing(&mut self) -> Standing {
+        let route = self.route.borrow_and_update();
+        let lists = [
+            (&route.targets, Standing::Target),
+            (&route.draining, Standing::Draining),
+            (&route.retiring, Standing::Retiring),
+        ];
+        let found = lists
+            .into_iter()
+            .find(|(list, _)| route.epoch == self.epoch && list.contains(&self.address));
+        found.map_or(Standing::Gone, |(_, standing)| standing)
+    }
+
+    /// Returns once the standing is this one or worse.
+    pub(crate) async fn falls_to(&mut self, standing: Standing) {
+        while self.standing() < standing && self.route.changed().await.is_ok() {}
+    }
+}
+
+/// Dropping it closes the connection, and so rolls back its transaction. `release` returns it to the pool.
+pub(crate) struct Lease<C: Pooled> {
+    pool: Arc<Pool<C>>,
+    pub(crate) login: Arc<Login>,
+    pub(crate) server: ServerWatch,
+    /// Counts from 1.
+    pub(crate) number: u64,
+    /// The number of the connection's lease before this one.
+    pub(crate) previous: Option<u64>,
+    /// None until the holder has connected.
+    connection: Option<Box<C>>,
+    is_pinned: bool,
+    is_reusable: bool,
+}
+
+impl<C: Pooled> Lease<C> {
+    pub(super) fn new(
+        pool: &Arc<Pool<C>>,
+        state: &mut PoolState<C>,
+        login: Arc<Login>,
+        grant: Grant<C>,
+    ) -> Self {
+        let (address, previous, connection) = match grant {
+            Grant::Reuse(idle) => (idle.server, Some(idle.lease), Some(idle.connection)),
+            Grant::Connect(server) => (server, None, None),
+        };
+        *state.lent.entry(address).or_default() += 1;
+        state.connecting += usize::from(connection.is_none());
+        state.usage.borrows += 1;
+        let server = ServerWatch {
+            address,
+            epoch: pool.route.borrow().epoch,
+            route: pool.route.subscribe(),
+        };
+        Lease {
+            pool: pool.clone(),
+            login,
+            server,
+            number: state.usage.borrows,
+            previous,
+            connection,
+            is_pinned: false,
+            is_reusable: false,
+        }
+    }
+
+    pub(crate) fn is_connected(&self) -> bool {
+        self.connection.is_some()
+    }
+
+    pub(crate) fn connected(&mut self, connection: C) {
+        let mut state = self.pool.state();
+        state.connecting -= 1;
+        state.server_max = connection.connections_max();
+        drop(state);
+        self.connection = Some(Box::new(connection));
+        self.pool.dispatch();
+    }
+
+    pub(crate) fn connection(&mut self) -> &mut C {
+        self.connection
+            .as_mut()
+            .expect("sessions get only connected leases")
+    }
+
+    /// Counts and logs a change of the pin.
+    pub(crate) fn set_pin(&mut self, reason: Option<&str>) {
+        if std::mem::replace(&mut self.is_pinned, reason.is_some()) == reason.is_some() {
+            return;
+        }
+        match reason {
+            Some(reason) => {
+                self.pool.state().usage.pinned += 1;
+                tracing::info!(
+                    user = self.login.user,
+                    reason,
+                    "a client session was pinned to its database connection"
+                );
+            }
+            None => self.pool.state().usage.pinned -= 1,
+        }
+    }
+
+    pub(crate) fn release(mut self) {
+        self.is_reusable = true;
+    }
+}
+
+impl<C: Pooled> Drop for Lease<C> {
+    fn drop(&mut self) {
+        let (mut state, server) = (self.pool.state(), self.server.address);
+        state.lent.entry(server).and_modify(|count| *count -= 1);
+        state.connecting -= usize::from(self.connection.is_none());
+        state.usage.pinned -= usize::from(self.is_pinned);
+        let stays = self.is_reusable
+            && self.number > state.stale_up_to
+            && self.server.standing() == Standing::Target
+            && state.open_to(server) < state.limit();
+        match self.connection.take().filter(|_| stays) {
+            Some(connection) => state.idle.push(Idle {
+                connection,
+                login: self.login.clone(),
+                server,
+                since: Instant::now(),
+                lease: self.number,
+            }),
+            None => state.lent.retain(|_, count| *count > 0),
+        }
+        drop(state);
+        self.pool.dispatch();
+    }
+}

@@ -1,0 +1,14 @@
+//! The connections to the servers of one role, and the clients that wait for them.
+//!
+//! Invariant: an idle connection leads to a target of the present route, and has no transaction open.
+
+mod lease;
+mod lend;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use lease::{Lease, Standing};
+pub(crate) use lend::Pool;
+pub use state::Usage;
+pub(crate) use state::{Login, Pooled};

@@ -1,0 +1,171 @@
+//! A pool's accounting, and the choice of the next client and its connection.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::config::Config;
+
+/// More logins at once only slow down a server that has just taken over.
+const CONNECTING_MAX: usize = 4;
+/// A client may overtake those that came so little earlier, if that saves a login.
+const OVERTAKE_WITHIN: Duration = Duration::from_millis(100);
+/// Idle connections above the configured share are closed after this time.
+const SURPLUS_TTL: Duration = Duration::from_secs(10);
+/// Left to the server's administration, whatever the share.
+const RESERVED_CONNECTIONS: usize = 10;
+
+/// The parts of a login that no later statement can change. Clients with equal ones share connections.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Login {
+    pub(crate) user: String,
+    pub(crate) database: Vec<u8>,
+    /// As the protocol encodes them.
+    pub(crate) options: Vec<u8>,
+}
+
+/// A connection to a server.
+pub(crate) trait Pooled: Send + 'static {
+    /// Whether an idle connection can still be used.
+    fn is_alive(&mut self) -> bool;
+
+    /// The server's `max_connections`.
+    fn connections_max(&self) -> usize;
+}
+
+/// A pool's figures.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Usage {
+    /// Open connections.
+    pub open: usize,
+    /// Those that a client has.
+    pub borrowed: usize,
+    /// Those that a client keeps between its transactions.
+    pub pinned: usize,
+    /// The most that may be open; 0 before the first.
+    pub allowed: usize,
+    /// Borrows since the start.
+    pub borrows: u64,
+    /// Their total wait.
+    pub waited: Duration,
+}
+
+pub(super) struct Idle<C> {
+    pub(super) connection: Box<C>,
+    pub(super) login: Arc<Login>,
+    pub(super) server: SocketAddr,
+    pub(super) since: Instant,
+    /// The number of its last lease.
+    pub(super) lease: u64,
+}
+
+pub(super) struct Waiter<R> {
+    pub(super) login: Arc<Login>,
+    pub(super) since: Instant,
+    pub(super) reply: R,
+}
+
+pub(super) enum Grant<C> {
+    Reuse(Idle<C>),
+    Connect(SocketAddr),
+}
+
+pub(super) struct State<C, R> {
+    /// The most recently used one is last.
+    pub(super) idle: Vec<Idle<C>>,
+    pub(super) waiters: VecDeque<Waiter<R>>,
+    /// Leases by server, with those that are connecting.
+    pub(super) lent: BTreeMap<SocketAddr, usize>,
+    pub(super) connecting: usize,
+    pub(super) server_max: usize,
+    pub(super) share: f64,
+    /// Connections that were lent up to this lease are not used again.
+    pub(super) stale_up_to: u64,
+    pub(super) usage: Usage,
+}
+
+impl<C: Pooled, R> State<C, R> {
+    pub(super) fn new() -> Self {
+        State {
+            idle: Vec::new(),
+            waiters: VecDeque::new(),
+            lent: BTreeMap::new(),
+            connecting: 0,
+            server_max: 0,
+            share: 1.0,
+            stale_up_to: 0,
+            usage: Usage::default(),
+        }
+    }
+
+    /// Connections to one server.
+    pub(super) fn limit(&self) -> usize {
+        let usable = self.server_max.saturating_sub(RESERVED_CONNECTIONS);
+        ((self.server_max as f64 * self.share).round() as usize)
+            .min(usable)
+            .max(1)
+    }
+
+    pub(super) fn open_to(&self, server: SocketAddr) -> usize {
+        self.lent.get(&server).unwrap_or(&0)
+            + self
+                .idle
+                .iter()
+                .filter(|idle| idle.server == server)
+                .count()
+    }
+
+    /// Prefers the connection of the client's last lease, which needs no reset.
+    pub(super) fn take_idle(&mut self, login: &Arc<Login>, last_lease: u64) -> Option<Idle<C>> {
+        loop {
+            let own = self
+                .idle
+                .iter()
+                .rposition(|idle| idle.lease == last_lease && idle.login == *login);
+            let at = own.or_else(|| self.idle.iter().rposition(|idle| idle.login == *login))?;
+            let mut idle = self.idle.remove(at);
+            if idle.connection.is_alive() {
+                return Some(idle);
+            }
+        }
+    }
+
+    /// The next waiter that can be served.
+    pub(super) fn next_grant(&mut self, targets: &[SocketAddr]) -> Option<(Waiter<R>, Grant<C>)> {
+        let first = self.waiters.front()?.since;
+        let may_connect = self.connecting < CONNECTING_MAX;
+        for at in 0..self.waiters.len() {
+            if self.idle.is_empty()
+                || (may_connect && self.waiters[at].since > first + OVERTAKE_WITHIN)
+            {
+                break;
+            }
+            if let Some(idle) = self.take_idle(&self.waiters[at].login.clone(), 0) {
+                return Some((self.waiters.remove(at)?, Grant::Reuse(idle)));
+            }
+        }
+        let mut server = targets
+            .iter()
+            .copied()
+            .min_by_key(|server| self.open_to(*server))
+            .filter(|_| may_connect)?;
+        if self.open_to(server) >= self.limit() {
+            server = self.idle.first()?.server;
+            self.idle.remove(0);
+        }
+        Some((self.waiters.pop_front()?, Grant::Connect(server)))
+    }
+
+    /// Closes the idle connections that are dead, old or too many.
+    pub(super) fn expire(&mut self, config: &Config, now: Instant) {
+        let allowed = (self.server_max as f64 * config.idle_share) as usize;
+        let mut surplus = self.idle.len().saturating_sub(allowed);
+        self.idle.retain_mut(|idle| {
+            let age = now - idle.since;
+            let is_surplus = surplus > 0 && age > SURPLUS_TTL;
+            surplus = surplus.saturating_sub(1);
+            !is_surplus && age < config.idle_server_timeout && idle.connection.is_alive()
+        });
+    }
+}

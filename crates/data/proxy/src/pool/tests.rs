@@ -1,0 +1,131 @@
+//! A pool of connections that lead nowhere.
+
+use std::net::SocketAddr;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use super::*;
+use crate::config::Route;
+use crate::failure::Result;
+
+struct Fake {
+    is_alive: bool,
+}
+
+impl Pooled for Fake {
+    fn is_alive(&mut self) -> bool {
+        self.is_alive
+    }
+
+    fn connections_max(&self) -> usize {
+        100
+    }
+}
+
+fn server(port: u16) -> SocketAddr {
+    ([127, 0, 0, 1], port).into()
+}
+
+fn route(port: u16) -> Route {
+    Route {
+        targets: vec![server(port)],
+        ..Route::default()
+    }
+}
+
+fn login(user: &str) -> Arc<Login> {
+    Arc::new(Login {
+        user: user.into(),
+        ..Login::default()
+    })
+}
+
+fn granted(lending: Pin<&mut impl Future<Output = Result<Lease<Fake>>>>) -> Option<Lease<Fake>> {
+    let Poll::Ready(lease) = lending.poll(&mut Context::from_waker(Waker::noop())) else {
+        return None;
+    };
+    let mut lease = lease.unwrap();
+    if !lease.is_connected() {
+        lease.connected(Fake { is_alive: true });
+    }
+    Some(lease)
+}
+
+/// A pool of one connection, and the lease of `app` on it.
+fn full() -> (Arc<Pool<Fake>>, Lease<Fake>) {
+    let pool = Pool::new();
+    pool.configure(0.01, route(1));
+    let lease = granted(pin!(pool.lend(&login("app")))).unwrap();
+    (pool, lease)
+}
+
+#[test]
+fn waiters_get_the_connection_in_order_and_those_who_left_are_skipped() {
+    let ((pool, lease), app) = (full(), login("app"));
+    assert!(granted(pin!(pool.lend(&app))).is_none());
+    let (mut first, mut second) = (pin!(pool.lend(&app)), pin!(pool.lend(&app)));
+    assert!(granted(first.as_mut()).is_none() && granted(second.as_mut()).is_none());
+    lease.release();
+    assert!(granted(second.as_mut()).is_none());
+    assert_eq!(granted(first).unwrap().previous, Some(1));
+    assert_eq!(
+        granted(second).unwrap().previous,
+        None,
+        "a dropped lease closes its connection"
+    );
+}
+
+#[test]
+fn another_user_gets_a_new_connection_in_place_of_an_idle_one() {
+    let (pool, lease) = full();
+    lease.release();
+    let other = granted(pin!(pool.lend(&login("other")))).unwrap();
+    assert_eq!((other.previous, pool.usage().open), (None, 1));
+}
+
+#[test]
+fn dead_and_renewed_connections_are_not_lent() {
+    for is_dead in [true, false] {
+        let (pool, mut lease) = full();
+        if is_dead {
+            lease.connection().is_alive = false;
+        } else {
+            pool.renew();
+        }
+        lease.release();
+        assert!(pool.try_lend(&login("app"), 1).is_none());
+    }
+}
+
+#[test]
+fn a_drain_lets_transactions_end_and_holds_new_ones_for_the_next_server() {
+    let ((pool, mut lease), app) = (full(), login("app"));
+    pool.configure(
+        1.0,
+        Route {
+            draining: vec![server(1)],
+            ..Route::default()
+        },
+    );
+    let mut waiting = pin!(pool.lend(&app));
+    assert!(granted(waiting.as_mut()).is_none() && pool.uses(server(1)));
+    assert_eq!(lease.server.standing(), Standing::Draining);
+    lease.release();
+    assert!(granted(waiting.as_mut()).is_none() && !pool.uses(server(1)));
+    pool.configure(1.0, route(2));
+    assert_eq!(granted(waiting).unwrap().server.address, server(2));
+}
+
+#[test]
+fn a_new_epoch_ends_leases_at_the_same_address() {
+    let (pool, mut lease) = full();
+    pool.configure(
+        1.0,
+        Route {
+            epoch: route(1).epoch.next(),
+            ..route(1)
+        },
+    );
+    assert_eq!(lease.server.standing(), Standing::Gone);
+}

@@ -1,0 +1,196 @@
+//! A connection to a PostgreSQL server.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, Weak};
+
+use bytes::{Bytes, BytesMut};
+use postgres_protocol::authentication::md5_hash;
+use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
+
+use super::message::{
+    SSL_REQUEST, VERSION_3, auth, columns, put, put_untagged, read, server_error,
+};
+use super::scram::Keys;
+use super::session::ServerState;
+use crate::failure::{Failure, Result};
+use crate::fields::{Fields, text};
+use crate::peer::Peer;
+use crate::pool::{Login, Pooled};
+use crate::registry::Client;
+use crate::shared::{Server, Shared};
+
+pub(crate) struct Connection {
+    pub(super) peer: Peer,
+    pub(super) state: ServerState,
+    pub(super) cancel_key: Bytes,
+    /// The ParameterStatus messages of its login, but for `application_name`.
+    pub(super) greeting: Arc<BytesMut>,
+    connections_max: usize,
+}
+
+/// Makes logins cheap.
+#[derive(Default)]
+pub(crate) struct Cache {
+    pub(super) keys: Keys,
+    /// The greetings of open connections, so that a login need not wait for a free one.
+    greetings: Mutex<HashMap<(SocketAddr, Login), Weak<BytesMut>>>,
+}
+
+impl Cache {
+    pub(super) fn greeting(&self, servers: &[SocketAddr], login: &Login) -> Option<Arc<BytesMut>> {
+        let greetings = self.greetings.lock().expect("no holder of the lock panics");
+        servers
+            .iter()
+            .find_map(|server| greetings.get(&(*server, login.clone()))?.upgrade())
+    }
+
+    fn share_greeting(
+        &self,
+        server: SocketAddr,
+        login: &Login,
+        greeting: BytesMut,
+    ) -> Arc<BytesMut> {
+        let known = self
+            .greeting(&[server], login)
+            .filter(|known| **known == greeting);
+        let greeting = known.unwrap_or_else(|| Arc::new(greeting));
+        let mut greetings = self.greetings.lock().expect("no holder of the lock panics");
+        greetings.retain(|_, known| known.strong_count() > 0);
+        greetings.insert((server, login.clone()), Arc::downgrade(&greeting));
+        greeting
+    }
+}
+
+impl Pooled for Connection {
+    fn is_alive(&mut self) -> bool {
+        self.peer.is_silent()
+    }
+
+    fn connections_max(&self) -> usize {
+        self.connections_max
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.peer.say_goodbye(b"X\0\0\0\x04");
+    }
+}
+
+impl Server for Connection {
+    type Cache = Cache;
+
+    fn plain_login(user: &str) -> Login {
+        Login {
+            user: user.to_owned(),
+            database: b"postgres".to_vec(),
+            options: Vec::new(),
+        }
+    }
+
+    async fn connect(
+        shared: &Shared<Self>,
+        address: SocketAddr,
+        login: &Login,
+        password: &str,
+    ) -> Result<Self> {
+        let mut peer = Peer::connect(address).await?;
+        put_untagged(&mut peer.buffers.output, &[&SSL_REQUEST.to_be_bytes()]);
+        if *peer.read_exact(1).await? != *b"S" {
+            return Err(std::io::Error::other("the server refuses TLS").into());
+        }
+        peer.start_tls(shared.host.connector(), address).await?;
+        put_untagged(
+            &mut peer.buffers.output,
+            &[
+                &VERSION_3.to_be_bytes(),
+                b"user\0",
+                login.user.as_bytes(),
+                b"\0database\0",
+                &login.database,
+                b"\0",
+                &login.options,
+                b"\0",
+            ],
+        );
+        authenticate(&mut peer, &login.user, password.as_bytes()).await?;
+        let init_query = shared.config().init_query.clone();
+        put(
+            &mut peer.buffers.output,
+            b'Q',
+            &[init_query.as_bytes(), b"\n;SHOW max_connections\0"],
+        );
+        let (mut greeting, mut cancel_key, mut last_row, mut readies) =
+            (BytesMut::new(), Bytes::new(), Bytes::new(), 0);
+        // One ReadyForQuery ends the login, and one the query.
+        while readies < 2 {
+            match read(&mut peer).await? {
+                (b'E', body) => return Err(server_error(&body)),
+                (b'S', body) if !body.starts_with(b"application_name\0") => {
+                    put(&mut greeting, b'S', &[&body])
+                }
+                (b'K', body) => cancel_key = body,
+                (b'D', body) => last_row = body,
+                (b'Z', _) => readies += 1,
+                _ => {}
+            }
+        }
+        let [connections_max] = columns(&last_row)?;
+        Ok(Connection {
+            peer,
+            state: ServerState::new(init_query),
+            cancel_key,
+            greeting: shared.cache.share_greeting(address, login, greeting),
+            connections_max: text(connections_max)
+                .parse()
+                .map_err(|_| Failure::Protocol("max_connections is no number"))?,
+        })
+    }
+
+    async fn serve(shared: &Shared<Self>, client: &Client, peer: &mut Peer) -> Result<()> {
+        super::serve::serve(shared, client, peer).await
+    }
+
+    fn report(peer: &mut Peer, failure: &Failure) {
+        let fields = format!("SFATAL\0VFATAL\0C{}\0M{failure}\0\0", failure.codes().0);
+        put(&mut peer.buffers.output, b'E', &[fields.as_bytes()]);
+    }
+}
+
+async fn authenticate(peer: &mut Peer, user: &str, password: &[u8]) -> Result<()> {
+    let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
+    loop {
+        let (tag, body) = read(peer).await?;
+        let (mut fields, output) = (Fields(&body), &mut peer.buffers.output);
+        match (tag, fields.u32_be()?) {
+            (b'E', _) => return Err(server_error(&body)),
+            (b'N', _) => {}
+            (b'R', auth::OK) => return Ok(()),
+            (b'R', auth::CLEARTEXT) => put(output, b'p', &[password, b"\0"]),
+            (b'R', auth::MD5) => put(
+                output,
+                b'p',
+                &[
+                    md5_hash(user.as_bytes(), password, fields.array()?).as_bytes(),
+                    b"\0",
+                ],
+            ),
+            (b'R', auth::SASL) => put(
+                output,
+                b'p',
+                &[
+                    b"SCRAM-SHA-256\0",
+                    &(scram.message().len() as u32).to_be_bytes(),
+                    scram.message(),
+                ],
+            ),
+            (b'R', auth::SASL_CONTINUE) => {
+                scram.update(fields.0)?;
+                put(output, b'p', &[scram.message()]);
+            }
+            (b'R', auth::SASL_FINAL) => scram.finish(fields.0)?,
+            _ => return Err(Failure::Unsupported("the server's authentication method")),
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! A client's first messages: TLS, cancel requests, startup parameters, the password.
+
+use std::collections::BTreeMap;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use postgres_protocol::authentication::md5_hash;
+use subtle::ConstantTimeEq;
+
+use super::Connection;
+use super::message::{
+    self, CANCEL_REQUEST, GSS_REQUEST, SSL_REQUEST, VERSION_3, auth, put, put_untagged,
+};
+use super::scram::Exchange;
+use crate::failure::{Failure, Result};
+use crate::fields::{Fields, text};
+use crate::host::PasswordMethod;
+use crate::peer::Peer;
+use crate::pool::Login;
+use crate::shared::Shared;
+
+/// PostgreSQL's own bound.
+const STARTUP_BYTES_MAX: usize = 10_000;
+const TLS_HANDSHAKE: u8 = 0x16;
+
+pub(super) struct Startup {
+    pub(super) login: Login,
+    /// Kept out of the login, because many clients put their host or process in it.
+    pub(super) application: String,
+}
+
+/// None for a cancel request.
+pub(super) async fn log_in(
+    shared: &Shared<Connection>,
+    peer: &mut Peer,
+) -> Result<Option<Startup>> {
+    peer.fill().await?;
+    if peer.buffers.input.first() == Some(&TLS_HANDSHAKE) {
+        peer.accept_tls(shared.host.acceptor().await).await?;
+    }
+    loop {
+        let length = Fields(&peer.read_exact(4).await?).u32_be()? as usize;
+        if !(8..=STARTUP_BYTES_MAX).contains(&length) {
+            return Err(Failure::Protocol("this is not PostgreSQL's protocol"));
+        }
+        let body = peer.read_exact(length - 4).await?;
+        let mut fields = Fields(&body);
+        match fields.u32_be()? {
+            SSL_REQUEST if !peer.is_encrypted => {
+                peer.buffers.output.put_u8(b'S');
+                peer.accept_tls(shared.host.acceptor().await).await?;
+            }
+            GSS_REQUEST => peer.buffers.output.put_u8(b'N'),
+            CANCEL_REQUEST => {
+                cancel(shared, fields.u32_be()?, fields.u32_be()?).await;
+                return Ok(None);
+            }
+            version => {
+                let startup = parse_startup(version, fields, &mut peer.buffers.output)?;
+                authenticate(shared, peer, &startup.login.user).await?;
+                return Ok(Some(startup));
+            }
+        }
+    }
+}
+
+async fn cancel(shared: &Shared<Connection>, id: u32, secret: u32) {
+    if let Some(client) = shared
+        .clients
+        .find(id)
+        .filter(|client| client.secret == secret)
+        && let Some((server, key)) = client.cancel()
+    {
+        let mut request = BytesMut::new();
+        put_untagged(&mut request, &[&CANCEL_REQUEST.to_be_bytes(), &key]);
+        shared
+            .host
+            .cancel(client.role, server, request.into())
+            .await;
+    }
+}
+
+pub(super) fn parse_startup(
+    version: u32,
+    mut fields: Fields<'_>,
+    output: &mut BytesMut,
+) -> Result<Startup> {
+    if version >> 16 != 3 {
+        return Err(Failure::Unsupported("this version of the protocol"));
+    }
+    let (mut parameters, mut extensions) = (BTreeMap::new(), Vec::new());
+    while let name @ [_, ..] = fields.string()? {
+        let value = fields.string()?;
+        if name.starts_with(b"_pq_.") {
+            extensions.push([name, b"\0"].concat());
+        } else {
+            parameters.insert(name, value);
+        }
+    }
+    if version != VERSION_3 || !extensions.is_empty() {
+        put(
+            output,
+            b'v',
+            &[
+                &VERSION_3.to_be_bytes(),
+                &(extensions.len() as u32).to_be_bytes(),
+                &extensions.concat(),
+            ],
+        );
+    }
+    let mut take = |name: &'static str| parameters.remove(name.as_bytes()).unwrap_or_default();
+    if !matches!(take("replication"), b"" | b"0" | b"false" | b"off" | b"no") {
+        return Err(Failure::Unsupported("replication connections"));
+    }
+    let (user, database, application) = (
+        text(take("user")),
+        take("database").to_vec(),
+        text(take("application_name")),
+    );
+    let options = parameters
+        .into_iter()
+        .flat_map(|(name, value)| [name, b"\0", value, b"\0"].concat())
+        .collect();
+    Ok(Startup {
+        login: Login {
+            user,
+            database,
+            options,
+        },
+        application,
+    })
+}
+
+async fn challenge(peer: &mut Peer, code: u32, data: &[u8]) -> Result<Bytes> {
+    put(&mut peer.buffers.output, b'R', &[&code.to_be_bytes(), data]);
+    match message::read(peer).await? {
+        (b'p', response) => Ok(response),
+        _ => Err(Failure::Protocol("a password was expected")),
+    }
+}
+
+async fn authenticate(shared: &Shared<Connection>, peer: &mut Peer, user: &str) -> Result<()> {
+    match shared.method(user, peer).await? {
+        PasswordMethod::Token => {
+            shared.check_token(user, &challenge(peer, auth::CLEARTEXT, b"").await?)?
+        }
+        PasswordMethod::Md5 => {
+            let salt: [u8; 4] = rand::random();
+            let response = challenge(peer, auth::MD5, &salt).await?;
+            let given = Fields(&response).string()?;
+            let check = |password: &str| {
+                bool::from(
+                    md5_hash(user.as_bytes(), password.as_bytes(), salt)
+                        .as_bytes()
+                        .ct_eq(given),
+                )
+                .then_some(())
+            };
+            shared.check_password(user, check).await?;
+        }
+        PasswordMethod::Default => {
+            let first = challenge(peer, auth::SASL, b"SCRAM-SHA-256\0\0").await?;
+            let (mut fields, keys) = (Fields(&first), &shared.cache.keys);
+            let (_mechanism, _length) = (fields.string()?, fields.u32_be()?);
+            let exchange = Exchange::begin(keys, &text(fields.0))?;
+            let last =
+                text(&challenge(peer, auth::SASL_CONTINUE, exchange.challenge.as_bytes()).await?);
+            let signature = shared
+                .check_password(user, |password| {
+                    exchange.finish(&keys.salted(user, password), &last)
+                })
+                .await?;
+            put(
+                &mut peer.buffers.output,
+                b'R',
+                &[&auth::SASL_FINAL.to_be_bytes(), signature.as_bytes()],
+            );
+        }
+    }
+    put(&mut peer.buffers.output, b'R', &[&auth::OK.to_be_bytes()]);
+    Ok(())
+}

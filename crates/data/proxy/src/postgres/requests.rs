@@ -1,0 +1,203 @@
+//! A client's messages on their way to the server.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+
+use super::effects::{CUSTOM_SETTINGS_MAX, Effects, TOO_MANY_SETTINGS};
+use super::message::{Message, put};
+use super::session::{Attached, Due};
+use super::statements::{Statement, next_serial};
+use crate::failure::{Failure, Result};
+use crate::fields::Fields;
+
+const SERVER_STATEMENTS_MAX: usize = 500;
+/// After an error a server discards messages unanswered, so its socket does not bound them.
+const DUE_MAX: usize = 1_000_000;
+
+impl Attached<'_> {
+    pub(super) fn on_request(&mut self, message: Message<'_>, output: &mut BytesMut) -> Result<()> {
+        if self.progress.due.len() > DUE_MAX {
+            return Err(Failure::Unsupported("so long a pipeline"));
+        }
+        let mut fields = Fields(message.body);
+        self.progress.has_begun = true;
+        self.progress.is_unsynced |= matches!(message.tag, b'P' | b'B' | b'D' | b'C' | b'E');
+        match message.tag {
+            b'Q' => {
+                self.note(&Effects::of(fields.string()?), output);
+                self.session.statements.remove(b"");
+                self.end_batch(Due::Query);
+            }
+            b'P' => {
+                let name = fields.string()?;
+                let statement = Arc::new(Statement::new(name, fields.0, &self.session.settings)?);
+                self.session.statements.insert(name, statement.clone())?;
+                self.parse(statement, Some(name.to_vec()), output);
+                return Ok(());
+            }
+            b'B' => {
+                let portal = fields.string()?;
+                if let Some(statement) = self.prepared(fields.string()?, output) {
+                    self.note(&statement.effects, output);
+                    put(
+                        output,
+                        b'B',
+                        &[portal, b"\0", statement.server_name(), b"\0", fields.0],
+                    );
+                    return Ok(());
+                }
+                self.note_opaque();
+            }
+            b'D' => {
+                if fields.byte()? == b'S'
+                    && let Some(statement) = self.prepared(fields.string()?, output)
+                {
+                    put(output, b'D', &[b"S", statement.server_name(), b"\0"]);
+                    return Ok(());
+                }
+            }
+            // The server has no statement of this name, and confirms the Close all the same.
+            b'C' => {
+                let (is_statement, name) = (fields.byte()? == b'S', fields.string()?);
+                let closed = is_statement
+                    .then(|| self.session.statements.remove(name))
+                    .flatten();
+                self.progress.due.push_back(Due::Close(
+                    closed.map(|statement| (name.to_vec(), statement)),
+                ));
+            }
+            b'S' => self.end_batch(Due::Sync),
+            b'F' => {
+                self.note_opaque();
+                self.end_batch(Due::Query);
+            }
+            b'c' | b'f' => self.end_copy(),
+            b'E' | b'H' | b'd' => {}
+            b'X' => {
+                self.progress.is_closed = true;
+                return Ok(());
+            }
+            _ => return Err(Failure::Protocol("its type is unknown")),
+        }
+        output.extend_from_slice(message.whole);
+        Ok(())
+    }
+
+    fn end_batch(&mut self, due: Due) {
+        self.progress.due.push_back(due);
+        self.progress.is_unsynced = false;
+        self.progress.sent_in_batch.clear();
+    }
+
+    /// The server ignores the Syncs that reach it during COPY FROM STDIN.
+    fn end_copy(&mut self) {
+        let progress = &mut self.progress;
+        while progress.is_copying && matches!(progress.due.back(), Some(Due::Sync)) {
+            progress.due.pop_back();
+            progress.is_unsynced = !matches!(progress.due.back(), Some(Due::Query));
+        }
+    }
+
+    /// The client's statement of this name. It is prepared first if the server lacks it.
+    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Option<Arc<Statement>> {
+        let Some(statement) = self.session.statements.get(name) else {
+            if name.is_empty() {
+                // The server may have the last client's.
+                self.close(name, output);
+            }
+            return None;
+        };
+        let is_there = statement
+            .digest
+            .map_or(self.progress.has_unnamed, |digest| {
+                self.server
+                    .statements
+                    .get(&digest)
+                    .is_some_and(|serial| *serial >= statement.serial)
+                    || self.progress.sent_in_batch.contains(&digest)
+            });
+        if !is_there {
+            self.parse(statement.clone(), None, output);
+        }
+        Some(statement)
+    }
+
+    fn parse(&mut self, statement: Arc<Statement>, name: Option<Vec<u8>>, output: &mut BytesMut) {
+        match statement.digest {
+            Some(digest) => {
+                self.server.statements.pop(&digest);
+                self.close(&digest, output);
+                while self.server.statements.len() >= SERVER_STATEMENTS_MAX
+                    && let Some((oldest, _)) = self.server.statements.pop_lru()
+                {
+                    self.progress.sent_in_batch.remove(&oldest);
+                    self.close(&oldest, output);
+                }
+                self.progress.sent_in_batch.insert(digest);
+            }
+            None => self.progress.has_unnamed = true,
+        }
+        put(
+            output,
+            b'P',
+            &[statement.server_name(), b"\0", &statement.definition],
+        );
+        self.progress.due.push_back(Due::Parse {
+            statement,
+            serial: next_serial(),
+            name,
+        });
+    }
+
+    fn close(&mut self, name: &[u8], output: &mut BytesMut) {
+        put(output, b'C', &[b"S", name, b"\0"]);
+        self.progress.due.push_back(Due::Hidden);
+    }
+
+    /// Notes a statement whose text is unknown.
+    fn note_opaque(&mut self) {
+        self.server.is_tainted = true;
+        self.progress.may_commit |= !self.progress.in_block;
+    }
+
+    /// Notes a statement that is about to run.
+    fn note(&mut self, effects: &Effects, output: &mut BytesMut) {
+        let (progress, session) = (&mut *self.progress, &mut *self.session);
+        progress.in_block = (progress.in_block || effects.begins) && !effects.ends;
+        progress.may_commit |= !progress.in_block;
+        progress.renews_pool |= effects.renews_pool;
+        self.server.is_tainted |= effects.taints;
+        let has_state = progress.found_pin.is_some()
+            || (effects.removes_state && *session.settings != session.initial);
+        progress.needs_inspection |= effects.adds_state || (effects.removes_state && has_state);
+        if effects.removes_state {
+            self.server.settings = None;
+        }
+        progress.fixed_pin = progress.fixed_pin.or(effects.pin);
+        if effects.reads_sequence && !progress.in_block {
+            progress.fixed_pin = Some("lastval or currval outside a transaction");
+        }
+        if session.custom_settings.len() < CUSTOM_SETTINGS_MAX {
+            session
+                .custom_settings
+                .extend(effects.custom_settings.iter().cloned());
+        } else {
+            progress.fixed_pin = Some(TOO_MANY_SETTINGS);
+        }
+        if effects.drops_statements {
+            progress.dropped_at = next_serial();
+            progress.sent_in_batch.clear();
+            self.server.statements.clear();
+        }
+        // DEALLOCATE needs a statement of the client's name. An empty one parses even in a failed transaction.
+        for name in &effects.deallocates {
+            if self.session.statements.remove(name).is_some() {
+                self.close(name, output);
+                put(output, b'P', &[name, b"\0\0\0\0"]);
+                self.progress.due.push_back(Due::Hidden);
+                self.progress.stand_ins += 1;
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! A server's messages on their way to the client.
+
+use std::sync::Arc;
+
+use super::message::{Message, columns, error_field, server_error};
+use super::session::{Attached, Due};
+use super::settings::PIN;
+use crate::failure::{Failure, Result};
+use crate::fields::text;
+
+const UNEXPECTED: Failure = Failure::Protocol("the server's response was not expected");
+
+impl Attached<'_> {
+    /// True if the client gets it.
+    pub(super) fn on_response(&mut self, message: Message<'_>) -> Result<bool> {
+        let progress = &mut *self.progress;
+        if message.tag == b'E' && matches!(error_field(message.body, b'V'), b"FATAL" | b"PANIC") {
+            // After a shutdown's error, the loss of the connection tells the client more.
+            progress.is_closed = progress.has_begun && !server_error(message.body).is_server_away();
+            return Ok(progress.is_closed);
+        }
+        match (progress.due.front(), message.tag) {
+            (Some(Due::Restoration), b'E') => return Err(server_error(message.body)),
+            (Some(Due::Restoration), tag) => {
+                if tag == b'Z' {
+                    progress.due.pop_front();
+                }
+                return Ok(false);
+            }
+            (Some(Due::Inspection), _) => return self.on_inspection(message),
+            (_, b'1' | b'3') => return self.on_completion(),
+            (_, b'Z') => self.on_ready(message.body != b"I")?,
+            (_, b'S') => {
+                progress.needs_inspection |= !progress.in_block && self.server.settings.is_some()
+            }
+            (_, b'G') => progress.is_copying = true,
+            (_, b'E') => progress.is_spoiled |= progress.is_copying,
+            (_, b'C') => match message.body {
+                b"DEALLOCATE\0" => progress.stand_ins = progress.stand_ins.saturating_sub(1),
+                b"DEALLOCATE ALL\0" | b"DISCARD ALL\0" => {
+                    self.server.statements.clear();
+                    self.session.statements.remove_before(progress.dropped_at);
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+        Ok(true)
+    }
+
+    fn on_completion(&mut self) -> Result<bool> {
+        match self.progress.due.pop_front() {
+            Some(Due::Parse {
+                statement,
+                serial,
+                name,
+            }) => {
+                // After a SET, the digest no longer tells the settings that it was parsed with.
+                let is_current =
+                    serial > self.progress.dropped_at && !self.progress.needs_inspection;
+                if let Some(digest) = statement.digest {
+                    self.server
+                        .statements
+                        .put(digest, if is_current { serial } else { 0 });
+                }
+                Ok(name.is_some())
+            }
+            Some(Due::Close(_)) => Ok(true),
+            Some(Due::Hidden) => Ok(false),
+            _ => Err(UNEXPECTED),
+        }
+    }
+
+    /// Undoes the messages that failed, or that the server skipped after an error.
+    fn on_ready(&mut self, in_transaction: bool) -> Result<()> {
+        let (progress, statements) = (&mut *self.progress, &mut self.session.statements);
+        let end = progress
+            .due
+            .iter()
+            .position(|due| matches!(due, Due::Sync | Due::Query))
+            .ok_or(UNEXPECTED)?;
+        for skipped in progress.due.drain(..=end).rev() {
+            match skipped {
+                Due::Parse {
+                    statement, name, ..
+                } => {
+                    match statement.digest {
+                        Some(digest) => _ = self.server.statements.pop(&digest),
+                        None => progress.has_unnamed = false,
+                    }
+                    if let Some(name) = name
+                        && statements
+                            .get(&name)
+                            .is_some_and(|known| Arc::ptr_eq(&known, &statement))
+                    {
+                        statements.remove(&name);
+                    }
+                }
+                Due::Close(Some((name, statement))) if statements.get(&name).is_none() => {
+                    statements.insert(&name, statement)?
+                }
+                _ => {}
+            }
+        }
+        (progress.in_transaction, progress.is_copying) = (in_transaction, false);
+        if !progress.is_awaited() {
+            (progress.in_block, progress.may_commit) = (in_transaction, false);
+        }
+        Ok(())
+    }
+
+    fn on_inspection(&mut self, message: Message<'_>) -> Result<bool> {
+        let progress = &mut *self.progress;
+        match message.tag {
+            b'D' => {
+                let [name, value] = columns(message.body)?;
+                progress.inspected.insert(
+                    text(name),
+                    text(&hex::decode(value).map_err(|_| UNEXPECTED)?),
+                );
+            }
+            b'E' => progress.fixed_pin = Some("its settings could not be read"),
+            b'Z' => {
+                progress.due.pop_front();
+                progress.found_pin = progress.inspected.remove(PIN);
+                let found = std::mem::take(&mut progress.inspected);
+                self.session.settings = Arc::new(
+                    self.session
+                        .initial
+                        .clone()
+                        .into_iter()
+                        .chain(found.clone())
+                        .collect(),
+                );
+                self.server.settings = Some(Arc::new(found));
+            }
+            _ => {}
+        }
+        // Notifications and reloaded settings may come at any time.
+        Ok(matches!(message.tag, b'A' | b'S'))
+    }
+}

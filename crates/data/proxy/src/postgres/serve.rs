@@ -1,0 +1,182 @@
+//! The I/O of one client's session.
+
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use std::task::Poll;
+
+use tokio::time::{sleep, timeout};
+
+use super::Connection;
+use super::login::log_in;
+use super::message::put;
+use super::session::{Attached, Phase, Progress, Session, next_request};
+use crate::failure::{Failure, Result};
+use crate::peer::{BACKLOG_BYTES, Peer};
+use crate::pool::{Lease, Login, Standing};
+use crate::registry::Client;
+use crate::shared::{LOGIN_WITHIN, Shared};
+
+pub(super) async fn serve(
+    shared: &Shared<Connection>,
+    client: &Client,
+    peer: &mut Peer,
+) -> Result<()> {
+    let Some((login, mut session)) = Box::pin(greet(shared, client, peer)).await? else {
+        return Ok(());
+    };
+    let mut last_lease = 0;
+    loop {
+        let idle_max = shared.config().idle_client_timeout;
+        match next_request(&mut peer.buffers.input)? {
+            Some(b'X') => return Ok(()),
+            Some(_) => {}
+            None => {
+                peer.idle(idle_max).await?;
+                continue;
+            }
+        }
+        let mut lease = shared.borrow(client, peer, &login, last_lease).await?;
+        let is_continued = lease.previous == Some(std::mem::replace(&mut last_lease, lease.number));
+        client.attach((lease.server.address, lease.connection().cancel_key.clone()));
+        let (mut progress, connection) = (Progress::default(), lease.connection());
+        Attached {
+            session: &mut session,
+            server: &mut connection.state,
+            progress: &mut progress,
+        }
+        .begin(is_continued, &mut connection.peer.buffers.output);
+        let phase = run(shared, peer, &mut lease, &mut session, &mut progress).await?;
+        if client.detach() && phase == Phase::Done && progress.is_reusable() {
+            lease.connection().peer.shrink();
+            lease.release();
+            continue;
+        }
+        drop(lease);
+        match (phase, progress.loss()) {
+            (Phase::Closed, _) => return Ok(peer.close().await?),
+            (Phase::Done, _) | (_, None) => {}
+            (_, Some(failure)) => {
+                // Drivers report an error best as the response to a statement. But a listener sends none.
+                if progress.in_transaction
+                    && !progress.is_awaited()
+                    && peer.buffers.input.is_empty()
+                {
+                    peer.idle(idle_max).await?;
+                }
+                return Err(failure);
+            }
+        }
+    }
+}
+
+async fn greet(
+    shared: &Shared<Connection>,
+    client: &Client,
+    peer: &mut Peer,
+) -> Result<Option<(Arc<Login>, Session)>> {
+    let Some(startup) = timeout(LOGIN_WITHIN, log_in(shared, peer))
+        .await
+        .map_err(io::Error::from)??
+    else {
+        return Ok(None);
+    };
+    let login = Arc::new(startup.login);
+    let known = shared
+        .cache
+        .greeting(&shared.pool(client.role).route.borrow().targets, &login);
+    let greeting = match known {
+        Some(greeting) => greeting,
+        None => {
+            let mut lease = shared.borrow(client, peer, &login, 0).await?;
+            let greeting = lease.connection().greeting.clone();
+            lease.release();
+            greeting
+        }
+    };
+    let output = &mut peer.buffers.output;
+    output.extend_from_slice(&greeting);
+    put(
+        output,
+        b'S',
+        &[b"application_name\0", startup.application.as_bytes(), b"\0"],
+    );
+    put(
+        output,
+        b'K',
+        &[&client.id.to_be_bytes(), &client.secret.to_be_bytes()],
+    );
+    put(output, b'Z', &[b"I"]);
+    Ok(Some((login, Session::new(&startup.application))))
+}
+
+/// Runs one lease. Any last phase but `Done` and `Closed` means that the server was lost.
+async fn run(
+    shared: &Shared<Connection>,
+    client: &mut Peer,
+    lease: &mut Lease<Connection>,
+    session: &mut Session,
+    progress: &mut Progress,
+) -> Result<Phase> {
+    let (mut server, idle_max) = (lease.server.clone(), shared.config().idle_client_timeout);
+    loop {
+        let (standing, connection) = (server.standing(), lease.connection());
+        if standing == Standing::Gone {
+            return Ok(Phase::Running);
+        }
+        let is_leaving = standing != Standing::Target;
+        let mut attached = Attached {
+            session,
+            server: &mut connection.state,
+            progress,
+        };
+        let phase = attached.step(
+            &mut client.buffers,
+            &mut connection.peer.buffers,
+            is_leaving,
+        )?;
+        let reads_client = attached.takes_requests(is_leaving);
+        if std::mem::take(&mut progress.renews_pool) {
+            shared.renew();
+        }
+        if matches!(phase, Phase::Done | Phase::Closed) {
+            return Ok(phase);
+        }
+        lease.set_pin(progress.pin());
+        let ends_at = if phase == Phase::Pinned {
+            Standing::Draining
+        } else {
+            Standing::Gone
+        };
+        let awaits_client = phase != Phase::Running || client.buffers.output.len() >= BACKLOG_BYTES;
+        tokio::select! {
+            biased;
+            is_alive = transfer(client, &mut lease.connection().peer, reads_client) => if !is_alive? { return Ok(phase) },
+            () = server.falls_to(ends_at) => return Ok(phase),
+            () = async { sleep(idle_max).await }, if awaits_client => return Err(Failure::IdleTimeout),
+        }
+    }
+}
+
+/// Sends to both sides until either has more input. False if the server's connection has ended; errors are the client's.
+async fn transfer(client: &mut Peer, server: &mut Peer, reads_client: bool) -> io::Result<bool> {
+    poll_fn(|context| {
+        let is_broken = matches!(server.poll_flush(context), Poll::Ready(Err(_)));
+        let _sent = client.poll_flush(context)?;
+        if client.buffers.output.len() < BACKLOG_BYTES
+            && let Poll::Ready(read) = server.poll_fill(context)
+        {
+            return Poll::Ready(Ok(read
+                .inspect_err(|error| tracing::debug!(%error, "a database connection ended"))
+                .is_ok()));
+        }
+        if is_broken {
+            Poll::Ready(Ok(false))
+        } else if reads_client && server.buffers.output.len() < BACKLOG_BYTES {
+            client.poll_fill(context).map_ok(|()| true)
+        } else {
+            Poll::Pending
+        }
+    })
+    .await
+}

@@ -1,0 +1,253 @@
+//! A client's session across connections, without I/O.
+//!
+//! Invariant: `due` has an entry for each ParseComplete, CloseComplete and ReadyForQuery that the server owes, in their order.
+
+use std::collections::{BTreeSet, HashSet, VecDeque};
+use std::sync::Arc;
+
+use bytes::{Buf, BytesMut};
+use lru::LruCache;
+
+use super::message::{peek, put};
+use super::settings::{APPLICATION_NAME, Settings, inspection, restoration};
+use super::statements::{Digest, Statement, Statements};
+use crate::failure::{Failure, Result};
+use crate::peer::{Buffers, MESSAGE_BYTES_MAX};
+
+/// The state of a server's session, as far as the proxy knows it.
+pub(super) struct ServerState {
+    pub(super) init_query: String,
+    /// None if they are unknown.
+    pub(super) settings: Option<Arc<Settings>>,
+    /// Whether it may have other state of its last client.
+    pub(super) is_tainted: bool,
+    /// With the serial of their Parse.
+    pub(super) statements: LruCache<Digest, u64>,
+}
+
+impl ServerState {
+    pub(super) fn new(init_query: String) -> ServerState {
+        ServerState {
+            init_query,
+            settings: Some(Arc::default()),
+            is_tainted: false,
+            statements: LruCache::unbounded(),
+        }
+    }
+}
+
+/// The state that outlives a lease.
+#[derive(Default)]
+pub(super) struct Session {
+    pub(super) initial: Settings,
+    pub(super) settings: Arc<Settings>,
+    pub(super) custom_settings: BTreeSet<String>,
+    pub(super) statements: Statements,
+}
+
+impl Session {
+    pub(super) fn new(application: &str) -> Session {
+        let initial = Settings::from_iter(
+            (!application.is_empty())
+                .then(|| (APPLICATION_NAME.to_owned(), application.to_owned())),
+        );
+        Session {
+            settings: Arc::new(initial.clone()),
+            initial,
+            ..Session::default()
+        }
+    }
+}
+
+/// Drops the messages that mean nothing between transactions, and returns the tag of the next one.
+pub(super) fn next_request(input: &mut BytesMut) -> Result<Option<u8>> {
+    while let Some(message) = peek(input, MESSAGE_BYTES_MAX)? {
+        // A Flush, or the rest of a COPY that has failed.
+        if !matches!(message.tag, b'H' | b'd' | b'c' | b'f') {
+            return Ok(Some(message.tag));
+        }
+        input.advance(message.whole.len());
+    }
+    Ok(None)
+}
+
+/// A response that the server owes.
+pub(super) enum Due {
+    /// `name` is the client's, if the Parse was.
+    Parse {
+        statement: Arc<Statement>,
+        serial: u64,
+        name: Option<Vec<u8>>,
+    },
+    /// Of the client's Close, with the statement that it removes.
+    Close(Option<(Vec<u8>, Arc<Statement>)>),
+    /// Of the proxy's own Close or Parse.
+    Hidden,
+    Sync,
+    Query,
+    Restoration,
+    Inspection,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// The server is at work.
+    Running,
+    /// It is the client's turn, within a transaction.
+    InTransaction,
+    /// It is the client's turn, and it keeps the connection between transactions.
+    Pinned,
+    /// The connection can go back.
+    Done,
+    /// The client has said goodbye, or has got the server's fatal error.
+    Closed,
+}
+
+/// The state of one lease.
+#[derive(Default)]
+pub(super) struct Progress {
+    pub(super) due: VecDeque<Due>,
+    pub(super) has_begun: bool,
+    pub(super) is_closed: bool,
+    /// As of the last ReadyForQuery.
+    pub(super) in_transaction: bool,
+    /// Whether the next statement is certain to be in a transaction block.
+    pub(super) in_block: bool,
+    pub(super) may_commit: bool,
+    /// Whether messages of the extended protocol wait for their Sync.
+    pub(super) is_unsynced: bool,
+    pub(super) is_copying: bool,
+    /// The statements that were sent since the last Sync. An error skips their uses too.
+    pub(super) sent_in_batch: HashSet<Digest>,
+    pub(super) has_unnamed: bool,
+    /// The serial at the last DEALLOCATE ALL.
+    pub(super) dropped_at: u64,
+    /// Statements under the client's names that DEALLOCATE has yet to remove.
+    pub(super) stand_ins: usize,
+    pub(super) needs_inspection: bool,
+    pub(super) inspected: Settings,
+    pub(super) found_pin: Option<String>,
+    pub(super) fixed_pin: Option<&'static str>,
+    /// Whether the server may send more than `due` says.
+    pub(super) is_spoiled: bool,
+    pub(super) renews_pool: bool,
+}
+
+impl Progress {
+    pub(super) fn pin(&self) -> Option<&str> {
+        self.fixed_pin.or(self.found_pin.as_deref())
+    }
+
+    pub(super) fn is_reusable(&self) -> bool {
+        !self.is_spoiled && self.stand_ins == 0
+    }
+
+    /// Whether the client expects a response.
+    pub(super) fn is_awaited(&self) -> bool {
+        self.is_unsynced || self.due.iter().any(|due| !matches!(due, Due::Inspection))
+    }
+
+    /// The error for the loss of the server; none if the client lost nothing.
+    pub(super) fn loss(&self) -> Option<Failure> {
+        self.has_begun.then(|| match self {
+            Progress {
+                may_commit: true, ..
+            } => Failure::OutcomeUnknown,
+            _ if self.in_transaction || self.is_awaited() => Failure::RolledBack,
+            _ => Failure::StateLost,
+        })
+    }
+}
+
+/// A session on a connection.
+pub(super) struct Attached<'a> {
+    pub(super) session: &'a mut Session,
+    pub(super) server: &'a mut ServerState,
+    pub(super) progress: &'a mut Progress,
+}
+
+impl Attached<'_> {
+    /// `is_continued` says that neither has had another lease since their last one together.
+    pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
+        if self.server.settings.as_ref() != Some(&self.session.settings)
+            || (self.server.is_tainted && !is_continued)
+        {
+            self.query(
+                to_server,
+                &restoration(&self.server.init_query, &self.session.settings),
+                Due::Restoration,
+            );
+            (self.server.settings, self.server.is_tainted) =
+                (Some(self.session.settings.clone()), false);
+        }
+    }
+
+    fn query(&mut self, to_server: &mut BytesMut, sql: &str, due: Due) {
+        put(to_server, b'Q', &[sql.as_bytes(), b"\0"]);
+        self.progress.due.push_back(due);
+        self.progress.has_unnamed = false;
+    }
+
+    /// Moves all messages that may move. While `is_leaving`, a pipeline is held at each Sync, so that it can change servers.
+    pub(super) fn step(
+        &mut self,
+        client: &mut Buffers,
+        server: &mut Buffers,
+        is_leaving: bool,
+    ) -> Result<Phase> {
+        while let Some(message) = peek(&server.input, MESSAGE_BYTES_MAX)? {
+            if self.on_response(message)? {
+                client.output.extend_from_slice(message.whole);
+            }
+            server.input.advance(message.whole.len());
+        }
+        if matches!(self.phase(), Phase::Done | Phase::Pinned)
+            && std::mem::take(&mut self.progress.needs_inspection)
+        {
+            self.query(
+                &mut server.output,
+                &inspection(&self.session.custom_settings),
+                Due::Inspection,
+            );
+        }
+        while self.takes_requests(is_leaving)
+            && let Some(message) = peek(&client.input, MESSAGE_BYTES_MAX)?
+        {
+            self.on_request(message, &mut server.output)?;
+            client.input.advance(message.whole.len());
+        }
+        Ok(self.phase())
+    }
+
+    pub(super) fn takes_requests(&self, is_leaving: bool) -> bool {
+        let progress = &self.progress;
+        match progress.due.front() {
+            _ if progress.is_closed => false,
+            Some(Due::Inspection) => false,
+            // A pipelined ROLLBACK would get past a failed restoration, so only one that cannot matter is not awaited.
+            Some(Due::Restoration)
+                if *self.session.settings != self.session.initial
+                    || !self.server.init_query.is_empty() =>
+            {
+                false
+            }
+            Some(_) => !is_leaving || progress.is_unsynced || progress.is_copying,
+            None => self.phase() != Phase::Done,
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        let progress = &self.progress;
+        if progress.is_closed {
+            Phase::Closed
+        } else if !progress.has_begun || !progress.due.is_empty() || progress.is_unsynced {
+            Phase::Running
+        } else if progress.in_transaction {
+            Phase::InTransaction
+        } else if progress.pin().is_some() {
+            Phase::Pinned
+        } else {
+            Phase::Done
+        }
+    }
+}

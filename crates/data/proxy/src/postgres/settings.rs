@@ -1,0 +1,77 @@
+//! The queries that read a session's state, and that give a connection another session's.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A session's settings, by name.
+pub(super) type Settings = BTreeMap<String, String>;
+
+pub(super) const APPLICATION_NAME: &str = "application_name";
+/// In the inspection's rows, the name of a reason to pin.
+pub(super) const PIN: &str = "";
+
+/// `DISCARD ALL`, but for prepared statements and plans.
+const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
+
+const STATE: &str = "\
+SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable') \
+UNION ALL SELECT 'role', NULLIF(pg_catalog.current_setting('role'), 'none') \
+UNION ALL SELECT '', 'temporary objects' WHERE EXISTS (SELECT FROM pg_catalog.pg_depend \
+  WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema()) \
+UNION ALL SELECT '', 'an advisory lock' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()) \
+UNION ALL SELECT '', 'LISTEN' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels()) \
+UNION ALL SELECT '', 'a cursor WITH HOLD' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
+UNION ALL SELECT '', 'PREPARE in SQL' WHERE EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)";
+
+fn is_plain(text: &str) -> bool {
+    text.bytes()
+        .all(|byte| matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\')
+}
+
+/// An expression that means this text in any encoding and under any setting.
+fn literal(text: &str) -> String {
+    if is_plain(text) {
+        format!("'{text}'")
+    } else {
+        format!(
+            "pg_catalog.convert_from(pg_catalog.decode('{}', 'hex'), 'UTF8')",
+            hex::encode(text)
+        )
+    }
+}
+
+/// Its rows are names with values, which are UTF-8 in hex.
+pub(super) fn inspection(custom: &BTreeSet<String>) -> String {
+    let custom = String::from_iter(custom.iter().map(|name| {
+        format!(
+            " UNION ALL SELECT {0}, pg_catalog.current_setting({0}, true)",
+            literal(name)
+        )
+    }));
+    format!(
+        "SELECT n, pg_catalog.encode(pg_catalog.convert_to(v, 'UTF8'), 'hex') FROM ({STATE}{custom}) AS state (n, v) WHERE v IS NOT NULL"
+    )
+}
+
+/// If it fails, its transaction stays aborted, so the statements that are pipelined behind it fail too.
+pub(super) fn restoration(init_query: &str, settings: &Settings) -> String {
+    // The role may lack the permission for other settings, and a timeout may be too short for them.
+    let mut ordered = Vec::from_iter(settings);
+    ordered.sort_by_key(|(name, _)| {
+        ["role", "statement_timeout"]
+            .iter()
+            .position(|late| late == name)
+    });
+    let assignments = String::from_iter(ordered.into_iter().map(|(name, value)| {
+        if name == APPLICATION_NAME && is_plain(value) {
+            format!("SET {APPLICATION_NAME}='{value}';")
+        } else {
+            format!(
+                "SELECT pg_catalog.set_config({}, {}, false);",
+                literal(name),
+                literal(value)
+            )
+        }
+    }));
+    // The last client's default may be SERIALIZABLE, which a standby refuses.
+    format!("BEGIN ISOLATION LEVEL READ COMMITTED;{RESET}{init_query}\n;{assignments}COMMIT")
+}

@@ -1,0 +1,118 @@
+//! A proxy as its host sees it, whatever its protocol.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use tokio::net::TcpStream;
+
+use crate::config::{Config, Protocol, Role, Route};
+use crate::failure::{Failure, Result};
+use crate::host::Host;
+use crate::peer::Peer;
+use crate::pool::Usage;
+use crate::shared::{Server, Shared};
+
+/// One proxy in one process. Sessions hand connections to each other, so they are quickest on one thread.
+#[async_trait]
+pub trait Proxy: Send + Sync {
+    /// Takes new settings, and the routes of writer and readers. Call it before the first client.
+    fn configure(&self, config: Config, routes: [Route; 2]);
+
+    /// Runs a client's session to its end.
+    async fn serve(&self, role: Role, stream: TcpStream);
+
+    /// Closes old connections, and wakes paused servers for waiting clients. Call it every second.
+    fn maintain(&self);
+
+    /// Replaces all connections as they become free.
+    fn renew_connections(&self);
+
+    /// Logs in at a server, and out again.
+    async fn probe(&self, server: SocketAddr, user: &str) -> Result<()>;
+
+    /// Whether any connection leads to this server.
+    fn uses(&self, server: SocketAddr) -> bool;
+
+    /// The number of connected clients.
+    fn clients(&self) -> usize;
+
+    /// The figures of the writer's pool and of the readers'.
+    fn usage(&self) -> [Usage; 2];
+}
+
+impl Protocol {
+    /// A new proxy for this protocol.
+    pub fn proxy(self, host: Arc<dyn Host>) -> Arc<dyn Proxy> {
+        match self {
+            Protocol::Postgres => Arc::new(Shared::<crate::postgres::Connection>::new(host)),
+            Protocol::Mysql => Arc::new(Shared::<crate::mysql::Connection>::new(host)),
+        }
+    }
+}
+
+#[async_trait]
+impl<S: Server> Proxy for Shared<S> {
+    fn configure(&self, config: Config, routes: [Route; 2]) {
+        let share = config.connections_share;
+        self.set_config(config);
+        for (pool, route) in self.pools.iter().zip(routes) {
+            pool.configure(share, route);
+        }
+    }
+
+    async fn serve(&self, role: Role, stream: TcpStream) {
+        let (registration, mut peer) = (self.clients.register(role), Peer::new(stream));
+        let Err(failure) = S::serve(self, &registration.client, &mut peer).await else {
+            return;
+        };
+        drop(registration);
+        match failure {
+            Failure::Io(_) | Failure::Protocol(_) => {
+                tracing::debug!(%failure, "a client's connection ended")
+            }
+            _ => tracing::info!(
+                reason = failure.to_string(),
+                "a client's connection was closed"
+            ),
+        }
+        S::report(&mut peer, &failure);
+        if let Err(error) = peer.close().await {
+            tracing::debug!(%error, "a client may have missed its last error");
+        }
+    }
+
+    fn maintain(&self) {
+        for role in [Role::Writer, Role::Reader] {
+            let pool = self.pool(role);
+            pool.expire(&self.config());
+            if pool.has_waiters() && pool.route.borrow().targets.is_empty() {
+                self.host.wake(role);
+            }
+        }
+    }
+
+    fn renew_connections(&self) {
+        self.renew();
+    }
+
+    async fn probe(&self, server: SocketAddr, user: &str) -> Result<()> {
+        match self.connect(server, &S::plain_login(user)).await {
+            // The password was accepted, but the database `postgres` is gone or closed to this user.
+            Err(failure) if matches!(failure.codes().0, "3D000" | "42501") => Ok(()),
+            other => other.map(drop),
+        }
+    }
+
+    fn uses(&self, server: SocketAddr) -> bool {
+        self.pools.iter().any(|pool| pool.uses(server))
+    }
+
+    fn clients(&self) -> usize {
+        self.clients.len()
+    }
+
+    fn usage(&self) -> [Usage; 2] {
+        self.pools.each_ref().map(|pool| pool.usage())
+    }
+}

@@ -1,0 +1,115 @@
+//! The connected clients by id, for cancel requests and `KILL`.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use bytes::Bytes;
+use tokio::sync::Notify;
+
+use crate::config::Role;
+
+/// Above the servers' own ids, and positive in 32 bits.
+pub(crate) const CLIENT_IDS: std::ops::Range<u32> = 1 << 30..1 << 31;
+
+/// A server, and its own key for one connection.
+pub(crate) type Backend = (SocketAddr, Bytes);
+
+#[derive(Default)]
+pub(crate) struct Registry(Mutex<HashMap<u32, Arc<Client>>>);
+
+pub(crate) struct Client {
+    pub(crate) id: u32,
+    pub(crate) secret: u32,
+    pub(crate) role: Role,
+    pub(crate) canceled: Notify,
+    pub(crate) killed: Notify,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    user: String,
+    backend: Option<Backend>,
+    was_canceled: bool,
+}
+
+/// A client's entry, until it is dropped.
+pub(crate) struct Registration<'a> {
+    registry: &'a Registry,
+    pub(crate) client: Arc<Client>,
+}
+
+impl Registry {
+    fn clients(&self) -> MutexGuard<'_, HashMap<u32, Arc<Client>>> {
+        self.0.lock().expect("no holder of the lock panics")
+    }
+
+    pub(crate) fn register(&self, role: Role) -> Registration<'_> {
+        let mut clients = self.clients();
+        let mut ids = std::iter::repeat_with(|| rand::random_range(CLIENT_IDS));
+        let id = ids
+            .find(|id| !clients.contains_key(id))
+            .expect("the iterator is endless");
+        let client = Arc::new(Client {
+            id,
+            secret: rand::random(),
+            role,
+            canceled: Notify::new(),
+            killed: Notify::new(),
+            state: Mutex::default(),
+        });
+        clients.insert(id, client.clone());
+        Registration {
+            registry: self,
+            client,
+        }
+    }
+
+    pub(crate) fn find(&self, id: u32) -> Option<Arc<Client>> {
+        self.clients().get(&id).cloned()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.clients().len()
+    }
+}
+
+impl Drop for Registration<'_> {
+    fn drop(&mut self) {
+        self.registry.clients().remove(&self.client.id);
+    }
+}
+
+impl Client {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no holder of the lock panics")
+    }
+
+    pub(crate) fn set_user(&self, user: &str) {
+        user.clone_into(&mut self.state().user);
+    }
+
+    pub(crate) fn is_user(&self, user: &str) -> bool {
+        self.state().user == user
+    }
+
+    pub(crate) fn attach(&self, backend: Backend) {
+        self.state().backend = Some(backend);
+    }
+
+    /// False if a cancel request may still hit the connection, which then must serve nobody else.
+    pub(crate) fn detach(&self) -> bool {
+        let mut state = self.state();
+        state.backend = None;
+        !std::mem::take(&mut state.was_canceled)
+    }
+
+    /// Ends the client's wait for a connection, or returns the connection that it has.
+    pub(crate) fn cancel(&self) -> Option<Backend> {
+        self.canceled.notify_waiters();
+        let mut state = self.state();
+        state.was_canceled = state.backend.is_some();
+        state.backend.clone()
+    }
+}

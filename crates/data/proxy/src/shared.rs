@@ -1,0 +1,222 @@
+//! The state that all sessions of a proxy share, and how a session gets a connection.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use tokio::time::timeout;
+
+use crate::config::{Config, Role};
+use crate::failure::{Failure, Result};
+use crate::host::{Account, Host, PasswordMethod};
+use crate::peer::Peer;
+use crate::pool::{Lease, Login, Pool, Pooled, Standing};
+use crate::registry::{Client, Registry};
+
+/// For a client's login, and for the proxy's own at a server.
+pub(crate) const LOGIN_WITHIN: Duration = Duration::from_secs(30);
+/// A secret and its database do not change at the same moment.
+const ROTATION_WITHIN: Duration = Duration::from_secs(3);
+const RETRY_AWAY: Duration = Duration::from_millis(25);
+const RETRY_REFUSED: Duration = Duration::from_millis(250);
+
+/// A connection of one protocol, and that protocol's sessions.
+pub(crate) trait Server: Pooled + Sized {
+    /// The data that the protocol keeps across sessions.
+    type Cache: Default + Send + Sync;
+
+    /// A login with nothing but a user.
+    fn plain_login(user: &str) -> Login;
+
+    fn connect(
+        shared: &Shared<Self>,
+        address: SocketAddr,
+        login: &Login,
+        password: &str,
+    ) -> impl Future<Output = Result<Self>> + Send;
+
+    /// Runs a client's session to its end.
+    fn serve(
+        shared: &Shared<Self>,
+        client: &Client,
+        peer: &mut Peer,
+    ) -> impl Future<Output = Result<()>> + Send;
+
+    /// Writes the error that ends a session.
+    fn report(peer: &mut Peer, failure: &Failure);
+}
+
+pub(crate) struct Shared<S: Server> {
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) clients: Registry,
+    pub(crate) cache: S::Cache,
+    pub(crate) pools: [Arc<Pool<S>>; 2],
+    config: Mutex<Arc<Config>>,
+}
+
+impl<S: Server> Shared<S> {
+    pub(crate) fn new(host: Arc<dyn Host>) -> Self {
+        Shared {
+            host,
+            clients: Registry::default(),
+            cache: S::Cache::default(),
+            pools: [Pool::new(), Pool::new()],
+            config: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn config(&self) -> Arc<Config> {
+        self.config
+            .lock()
+            .expect("no holder of the lock panics")
+            .clone()
+    }
+
+    pub(crate) fn set_config(&self, config: Config) {
+        let has_new_query = self.config().init_query != config.init_query;
+        *self.config.lock().expect("no holder of the lock panics") = Arc::new(config);
+        if has_new_query {
+            self.renew();
+        }
+    }
+
+    pub(crate) fn pool(&self, role: Role) -> &Arc<Pool<S>> {
+        &self.pools[role as usize]
+    }
+
+    pub(crate) fn renew(&self) {
+        self.pools.iter().for_each(|pool| pool.renew());
+    }
+
+    async fn account(&self, user: &str) -> Result<Account> {
+        if self.host.account(user).is_none() {
+            self.host.refresh_accounts().await;
+        }
+        self.host
+            .account(user)
+            .ok_or_else(|| Failure::UnknownUser(user.to_owned()))
+    }
+
+    /// How this client must log in.
+    pub(crate) async fn method(&self, user: &str, peer: &Peer) -> Result<PasswordMethod> {
+        if !peer.is_encrypted && self.config().requires_tls {
+            return Err(Failure::TlsRequired);
+        }
+        match self.account(user).await?.method {
+            PasswordMethod::Token if !peer.is_encrypted => Err(Failure::TlsRequired),
+            method => Ok(method),
+        }
+    }
+
+    /// Tries a client's proof against the known password, and then against the secret's present one.
+    pub(crate) async fn check_password<T>(
+        &self,
+        user: &str,
+        check: impl Fn(&str) -> Option<T>,
+    ) -> Result<T> {
+        let attempt = || check(&self.host.account(user)?.password);
+        if let Some(accepted) = attempt() {
+            return Ok(accepted);
+        }
+        self.host.refresh_accounts().await;
+        attempt().ok_or_else(|| Failure::WrongPassword(user.to_owned()))
+    }
+
+    pub(crate) fn check_token(&self, user: &str, token: &[u8]) -> Result<()> {
+        let token = String::from_utf8_lossy(token.strip_suffix(b"\0").unwrap_or(token));
+        self.host.check_token(user, &token).map_err(|why| {
+            tracing::info!(user, why, "a token was refused");
+            Failure::WrongToken(user.to_owned())
+        })
+    }
+
+    /// Opens a connection that no pool counts.
+    pub(crate) async fn connect(&self, address: SocketAddr, login: &Login) -> Result<S> {
+        let account = self.account(&login.user).await?;
+        let connecting = Box::pin(S::connect(self, address, login, &account.password));
+        timeout(LOGIN_WITHIN, connecting)
+            .await
+            .map_err(io::Error::from)?
+    }
+
+    /// A connection for a client's next transaction. Waits through failovers.
+    pub(crate) async fn borrow(
+        &self,
+        client: &Client,
+        peer: &mut Peer,
+        login: &Arc<Login>,
+        last_lease: u64,
+    ) -> Result<Lease<S>> {
+        let config = self.config();
+        let lease = match self.pool(client.role).try_lend(login, last_lease) {
+            Some(lease) => lease,
+            None => tokio::select! {
+                biased;
+                lease = self.wait_for_connection(client.role, login, config.borrow_timeout) => lease?,
+                () = client.canceled.notified() => return Err(Failure::Canceled),
+                failure = peer.closed() => return Err(failure),
+            },
+        };
+        if config.logs_leases {
+            tracing::info!(client = client.id, user = login.user, server = %lease.server.address, "a client borrowed a database connection");
+        }
+        Ok(lease)
+    }
+
+    async fn wait_for_connection(
+        &self,
+        role: Role,
+        login: &Arc<Login>,
+        limit: Duration,
+    ) -> Result<Lease<S>> {
+        let (pool, began, mut first_refusal) = (self.pool(role), Instant::now(), None);
+        if !pool.has_waiters() && pool.route.borrow().targets.is_empty() {
+            self.host.wake(role);
+        }
+        loop {
+            let lending = timeout(limit.saturating_sub(began.elapsed()), pool.lend(login));
+            let mut lease = lending.await.map_err(|_| Failure::BorrowTimeout)??;
+            if !lease.is_connected() {
+                let mut server = lease.server.clone();
+                tokio::select! {
+                    attempt = Box::pin(self.fill(&mut lease, &mut first_refusal)) => attempt?,
+                    () = server.falls_to(Standing::Retiring) => {}
+                }
+            }
+            if lease.is_connected() && lease.server.standing() == Standing::Target {
+                return Ok(lease);
+            }
+            if began.elapsed() >= limit {
+                return Err(Failure::BorrowTimeout);
+            }
+        }
+    }
+
+    /// Connects a lease. After a passing failure it pauses with the lease held, which bounds the rate of all clients' attempts.
+    async fn fill(&self, lease: &mut Lease<S>, first_refusal: &mut Option<Instant>) -> Result<()> {
+        let (address, login) = (lease.server.address, lease.login.clone());
+        let failure = match self.connect(address, &login).await {
+            Ok(connection) => {
+                lease.connected(connection);
+                return Ok(());
+            }
+            Err(failure) => failure,
+        };
+        tracing::debug!(%address, %failure, "a database connection could not be opened");
+        if failure.is_refused_login()
+            && first_refusal.get_or_insert_with(Instant::now).elapsed() < ROTATION_WITHIN
+        {
+            self.host.refresh_accounts().await;
+        } else if !failure.is_server_away() && !failure.is_server_full() {
+            return Err(failure);
+        }
+        tokio::time::sleep(if failure.is_server_away() {
+            RETRY_AWAY
+        } else {
+            RETRY_REFUSED
+        })
+        .await;
+        Ok(())
+    }
+}

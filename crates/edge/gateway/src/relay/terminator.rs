@@ -1,0 +1,20 @@
+//! Endpoints whose connections end in the gateway itself, as a proxy's do.
+
+use std::io;
+use std::net::TcpStream;
+
+use quorate_base::{Boxed, RegionName};
+
+/// Serves some endpoints in place of the relay, which still listens for them and bounds their connections.
+pub trait Terminator: Send + Sync {
+    /// Whether this endpoint is one of them.
+    fn serves(&self, endpoint_id: &str) -> bool;
+
+    /// Serves a client. The future is dropped when the endpoint goes.
+    fn serve<'a>(
+        &'a self,
+        endpoint_id: &'a str,
+        region: &'a RegionName,
+        client: TcpStream,
+    ) -> Boxed<'a, io::Result<()>>;
+}

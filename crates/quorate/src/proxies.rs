@@ -1,0 +1,187 @@
+//! DB proxies, wired into a gateway.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use quorate_base::{Boxed, RegionName};
+use quorate_cloudwatch::History;
+use quorate_control::{gateway_names, key_of};
+use quorate_gateway::front_door::DoorTls;
+use quorate_gateway::relay::{Relay, Terminator};
+use quorate_iam::Gate;
+use quorate_installation::config::Config;
+use quorate_installation::reach::GatewayRegion;
+use quorate_proxies::{GatewayServices, Proxies, Site};
+use quorate_rds::proxies::{Proxy, is_proxy_endpoint};
+use quorate_region::PeerRole;
+use quorate_region::api_certificate::is_signable;
+use quorate_sdk::Client;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::{TlsAcceptor, TlsConnector, rustls};
+use tokio_util::sync::CancellationToken;
+
+/// The most that a node signs for. Further endpoints are verified by their DNS names only.
+const NAMES_MAX: usize = 256;
+
+struct AllProxies(BTreeMap<RegionName, Arc<Proxies>>);
+
+impl Terminator for AllProxies {
+    fn serves(&self, endpoint_id: &str) -> bool {
+        is_proxy_endpoint(endpoint_id)
+    }
+
+    fn serve<'a>(
+        &'a self,
+        endpoint_id: &'a str,
+        region: &'a RegionName,
+        client: TcpStream,
+    ) -> Boxed<'a, io::Result<()>> {
+        Box::pin(self.0[region].serve(endpoint_id, client))
+    }
+}
+
+#[derive(Clone)]
+struct Services {
+    region: GatewayRegion,
+    config: Config,
+    relay: Relay,
+    tls: DoorTls,
+}
+
+impl Services {
+    /// The names for the certificate; none without proxies.
+    fn certificate_names(&self) -> anyhow::Result<Vec<String>> {
+        let proxies = self.region.remote.catalog().view().list::<Proxy>()?;
+        let addresses = proxies.iter().flat_map(|it| {
+            it.record
+                .endpoints
+                .values()
+                .filter_map(|endpoint| Some(endpoint.at.host?.to_string()))
+        });
+        let names = self
+            .endpoint_names()
+            .into_iter()
+            .chain(quorate_control::name_patterns(self.region.name()))
+            .chain(addresses);
+        Ok(names
+            .filter(|name| !proxies.is_empty() && is_signable(name))
+            .take(NAMES_MAX)
+            .collect())
+    }
+
+    /// Has the region sign a certificate whenever its names change, and before it expires.
+    async fn renew_certificates(self) {
+        let every = Duration::from_millis(self.config.tls_renew_every_ms);
+        let mut changes = self
+            .region
+            .remote
+            .catalog()
+            .view()
+            .watch(&[key_of::<Proxy>("")]);
+        loop {
+            let names = self
+                .certificate_names()
+                .inspect_err(|error| tracing::error!(%error, "the proxies cannot be read"))
+                .unwrap_or_default();
+            let is_needed = !names.is_empty();
+            tokio::select! {
+                () = crate::certificates::renew(vec![self.region.clone()], names, self.tls.clone(), every), if is_needed => {}
+                changed = changes.changed() => if changed.is_err() { return },
+            }
+            self.tls.withdraw();
+        }
+    }
+}
+
+#[async_trait]
+impl GatewayServices for Services {
+    async fn acceptor(&self) -> TlsAcceptor {
+        let mut config = rustls::ServerConfig::clone(self.tls.acceptor().await.config());
+        config.alpn_protocols = vec![b"postgresql".to_vec()];
+        // Drivers seldom resume a session.
+        config.send_tls13_tickets = 0;
+        Arc::new(config).into()
+    }
+
+    fn endpoint_names(&self) -> Vec<String> {
+        let (own, address) = (self.config.api_names(), self.config.endpoint_address);
+        let all = gateway_names(self.region.remote.catalog().view(), &own, address);
+        all.inspect_err(
+            |error| tracing::error!(%error, "the other hosts' addresses cannot be read"),
+        )
+        .unwrap_or(own)
+    }
+
+    fn wake(&self, endpoint: &str) {
+        self.relay.knock(self.region.name(), endpoint);
+    }
+
+    async fn cancel(&self, endpoint: &str, server: SocketAddr, request: Vec<u8>) {
+        self.relay
+            .cancel(self.region.name(), endpoint, server, request)
+            .await;
+    }
+}
+
+fn connector(root_pem: &str) -> anyhow::Result<TlsConnector> {
+    let mut roots = rustls::RootCertStore::empty();
+    for root in CertificateDer::pem_slice_iter(root_pem.as_bytes()) {
+        roots.add(root?)?;
+    }
+    let builder = rustls::ClientConfig::builder_with_provider(Arc::new(
+        rustls::crypto::ring::default_provider(),
+    ));
+    let mut config = builder
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    // Sessions are cached by address, and a host has many engines.
+    config.resumption = rustls::client::Resumption::disabled();
+    Ok(Arc::new(config).into())
+}
+
+/// Runs the proxies of these regions behind the relay's listeners.
+pub(crate) fn start(
+    regions: &[(GatewayRegion, Arc<History>)],
+    clients: &[Client],
+    config: &Config,
+    gate: &Arc<Gate>,
+    relay: &Relay,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
+    let mut all = BTreeMap::new();
+    for ((region, history), client) in regions.iter().zip(clients.iter().cloned()) {
+        let services = Services {
+            region: region.clone(),
+            config: config.clone(),
+            relay: relay.clone(),
+            tls: DoorTls::default(),
+        };
+        tokio::spawn(
+            stop.clone()
+                .run_until_cancelled_owned(services.clone().renew_certificates()),
+        );
+        let gateway = match &region.identity.role {
+            PeerRole::Gateway(name) => name.clone(),
+            other => format!("{other:?}"),
+        };
+        let site = Site {
+            gateway,
+            catalog: region.remote.catalog(),
+            client,
+            login_check: gate.clone().login_check(),
+            endpoint_address: config.endpoint_address,
+            connector: connector(region.identity.root_pem())?,
+            recorder: history.recorder.clone(),
+            services: Box::new(services),
+        };
+        all.insert(region.name().clone(), Proxies::start(site, stop.clone()));
+    }
+    relay.set_terminator(Arc::new(AllProxies(all)));
+    Ok(())
+}

@@ -1,0 +1,76 @@
+//! Trial logins, for `TargetHealth`.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use quorate_proxy::Proxy;
+use quorate_rds::proxies::Health;
+use tokio::sync::watch;
+
+use crate::accounts::Secrets;
+use crate::host::ProxyHost;
+
+const WELL_EVERY: Duration = Duration::from_secs(60);
+const UNWELL_EVERY: Duration = Duration::from_secs(3);
+
+/// Tries again whenever the proxy, its database or its secrets change.
+pub(crate) async fn follow(
+    host: &ProxyHost,
+    proxy: &dyn Proxy,
+    health: &watch::Sender<Option<Health>>,
+) {
+    let (mut setups, mut secrets) = (host.setup.subscribe(), host.secrets.subscribe());
+    loop {
+        let (setup, known) = (
+            setups.borrow_and_update().clone(),
+            secrets.borrow_and_update().clone(),
+        );
+        if let Some((database, server)) =
+            setup.database.as_ref().zip(setup.routes[0].targets.first())
+            && !known.0.is_empty()
+        {
+            tokio::select! {
+                found = probe(proxy, *server, &known, &database.resource_id) => drop(health.send_replace(Some(found))),
+                _ = setups.changed() => continue,
+            }
+        }
+        let is_well = health
+            .borrow()
+            .as_ref()
+            .is_some_and(|it| it.reason.is_none());
+        // Logins would keep a serverless cluster awake.
+        let repeats = !is_well || !setup.database.is_some_and(|it| it.pauses);
+        tokio::select! {
+            _ = setups.changed() => {}
+            _ = secrets.changed() => {}
+            () = tokio::time::sleep(if is_well { WELL_EVERY } else { UNWELL_EVERY }), if repeats => {}
+        }
+    }
+}
+
+/// One user who can log in makes the target available.
+async fn probe(proxy: &dyn Proxy, server: SocketAddr, secrets: &Secrets, database: &str) -> Health {
+    let (mut reason, mut description) = (Some("AUTH_FAILURE"), None);
+    for (arn, secret) in &secrets.0 {
+        match secret {
+            Err(why) => description = Some(format!("The secret {arn} cannot be used: {why}")),
+            Ok(_) if reason.is_none() => {}
+            Ok((user, _)) => match proxy.probe(server, user).await {
+                Ok(()) => reason = None,
+                Err(failure) => {
+                    reason = Some(if failure.is_refused_login() {
+                        "AUTH_FAILURE"
+                    } else {
+                        "CONNECTION_FAILED"
+                    });
+                    description = Some(format!("The login of {user} failed: {failure}"));
+                }
+            },
+        }
+    }
+    Health {
+        database: database.to_owned(),
+        reason: reason.map(str::to_owned),
+        description,
+    }
+}

@@ -1,0 +1,146 @@
+//! The services that one proxy's sessions call.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use quorate_control::endpoint_name;
+use quorate_proxy::{Account, Host, Role};
+use quorate_wire::access::Need;
+use quorate_wire::sigv4::token::{Expected, RDS};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use crate::accounts::Secrets;
+use crate::routes::Setup;
+use crate::site::Site;
+
+/// Wrong passwords cause no more reads than this allows.
+const REREAD_PAUSE: Duration = Duration::from_millis(500);
+/// For forwarded secrets and the role's permissions, whose changes are not watched.
+const REREAD_EVERY: Duration = Duration::from_secs(60);
+
+pub(crate) struct ProxyHost {
+    pub(crate) site: Arc<Site>,
+    pub(crate) setup: watch::Sender<Setup>,
+    pub(crate) secrets: watch::Sender<Secrets>,
+    /// When the last complete reading of the secrets began.
+    read_at: watch::Sender<Instant>,
+    wants_reread: Notify,
+}
+
+impl ProxyHost {
+    pub(crate) fn new(site: Arc<Site>, setup: Setup) -> ProxyHost {
+        ProxyHost {
+            site,
+            setup: watch::Sender::new(setup),
+            secrets: watch::Sender::default(),
+            read_at: watch::Sender::new(Instant::now()),
+            wants_reread: Notify::new(),
+        }
+    }
+
+    /// Keeps `secrets` current.
+    pub(crate) async fn follow_secrets(&self) {
+        let mut changes = self.site.catalog.view().watch(&quorate_secrets::tables());
+        loop {
+            let (began, proxy, known) = (
+                Instant::now(),
+                self.setup.borrow().proxy.clone(),
+                self.secrets.borrow().clone(),
+            );
+            let secrets = known.reread(&self.site.client, &proxy).await;
+            if secrets != known {
+                self.secrets.send_replace(secrets);
+            }
+            self.read_at.send_replace(began);
+            sleep(REREAD_PAUSE).await;
+            let mut setup = self.setup.subscribe();
+            tokio::select! {
+                Ok(()) = changes.changed() => {}
+                _ = setup.wait_for(|it| it.proxy != proxy) => {}
+                () = self.wants_reread.notified() => {}
+                () = sleep(REREAD_EVERY) => {}
+            }
+        }
+    }
+
+    fn database_endpoint(&self, role: Role) -> Option<String> {
+        let setup = self.setup.borrow();
+        match role {
+            Role::Writer => Some(setup.database.as_ref()?.writer_endpoint()),
+            Role::Reader => setup.database.as_ref()?.reader_endpoint(),
+        }
+    }
+}
+
+#[async_trait]
+impl Host for ProxyHost {
+    fn account(&self, user: &str) -> Option<Account> {
+        self.secrets
+            .borrow()
+            .account(&self.setup.borrow().proxy, user)
+    }
+
+    async fn refresh_accounts(&self) {
+        let now = Instant::now();
+        self.wants_reread.notify_one();
+        self.read_at
+            .subscribe()
+            .wait_for(|began| *began >= now)
+            .await
+            .expect("this host has the sender");
+    }
+
+    fn check_token(&self, user: &str, token: &str) -> Result<(), String> {
+        let (setup, site) = (self.setup.borrow(), &self.site);
+        let (region, names) = (&site.client.region, site.services.endpoint_names());
+        let mut authorities = Vec::new();
+        for (id, endpoint) in setup.proxy.listeners(&setup.name) {
+            let own = endpoint_name(region, &id).into_iter().chain([endpoint
+                .at
+                .on(site.endpoint_address)
+                .ip()
+                .to_string()]);
+            authorities.extend(
+                own.chain(names.clone())
+                    .map(|host| format!("{host}:{}", endpoint.at.port)),
+            );
+        }
+        let expected = Expected {
+            audience: RDS,
+            user,
+            region,
+            authorities: &authorities,
+        };
+        let id = &setup.proxy.resource_id;
+        (site.login_check)(token, &expected, &|account| {
+            vec![Need::new(
+                "rds-db:connect",
+                format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
+            )]
+        })
+    }
+
+    async fn acceptor(&self) -> TlsAcceptor {
+        self.site.services.acceptor().await
+    }
+
+    fn connector(&self) -> TlsConnector {
+        self.site.connector.clone()
+    }
+
+    fn wake(&self, role: Role) {
+        if let Some(endpoint) = self.database_endpoint(role) {
+            self.site.services.wake(&endpoint);
+        }
+    }
+
+    async fn cancel(&self, role: Role, server: SocketAddr, request: Vec<u8>) {
+        if let Some(endpoint) = self.database_endpoint(role) {
+            self.site.services.cancel(&endpoint, server, request).await;
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! All proxies of one region in this gateway.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::io;
+use std::net::TcpStream;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Endpoint, Txn, key_of};
+use quorate_rds::clusters::model::Cluster;
+use quorate_rds::model::Instance;
+use quorate_rds::proxies::{Drain, Proxy, ProxyGateway};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use crate::routes::Setup;
+use crate::running::Running;
+use crate::site::Site;
+
+const POLL_EVERY: Duration = Duration::from_millis(500);
+/// While transactions finish before a planned change, and all other clients wait.
+const DRAIN_POLL_EVERY: Duration = Duration::from_millis(5);
+
+/// The proxies of one region.
+pub struct Proxies {
+    site: Arc<Site>,
+    /// By their resource ids.
+    running: Mutex<BTreeMap<String, Running>>,
+    /// None without proxies.
+    report: watch::Sender<Option<ProxyGateway>>,
+}
+
+impl Proxies {
+    /// Follows the catalog until `stop`.
+    pub fn start(site: Site, stop: CancellationToken) -> Arc<Proxies> {
+        let proxies = Arc::new(Proxies {
+            site: Arc::new(site),
+            running: Mutex::default(),
+            report: watch::Sender::default(),
+        });
+        let own = proxies.clone();
+        tokio::spawn(async move {
+            stop.run_until_cancelled(async { tokio::join!(own.follow(), own.send_reports()) })
+                .await;
+            own.running().clear();
+        });
+        proxies
+    }
+
+    fn running(&self) -> MutexGuard<'_, BTreeMap<String, Running>> {
+        self.running.lock().expect("no holder of the lock panics")
+    }
+
+    /// Serves a client of one of the proxies' endpoints. Dropping the future disconnects it.
+    pub async fn serve(&self, endpoint: &str, client: TcpStream) -> io::Result<()> {
+        // A new endpoint may listen before `follow` has seen it.
+        if self
+            .running()
+            .values()
+            .all(|it| it.role_of(endpoint).is_none())
+        {
+            self.reconcile().map_err(io::Error::other)?;
+        }
+        let session = self
+            .running()
+            .values()
+            .find_map(|it| Some((it, it.role_of(endpoint)?)))
+            .map(|(it, role)| it.serve(role, client));
+        session
+            .ok_or_else(|| io::Error::other("the proxy is gone"))?
+            .await?
+    }
+
+    async fn follow(&self) {
+        let view = self.site.catalog.view();
+        let mut proxies = view.watch(&[key_of::<Proxy>("")]);
+        let mut targets = view.watch(&[
+            key_of::<Drain>(""),
+            key_of::<Endpoint>(""),
+            key_of::<Instance>(""),
+            key_of::<Cluster>(""),
+        ]);
+        loop {
+            let pause = self.reconcile().unwrap_or_else(|error| {
+                tracing::error!(%error, "the proxies cannot be read: they stay unchanged");
+                POLL_EVERY
+            });
+            let has_proxies = self.report.borrow().is_some();
+            tokio::select! {
+                changed = proxies.changed() => if changed.is_err() { return },
+                _ = targets.changed(), if has_proxies => {}
+                () = sleep(pause), if has_proxies => {}
+            }
+        }
+    }
+
+    /// Returns the time until the next poll.
+    fn reconcile(&self) -> Result<Duration, CatalogError> {
+        let (mut running, view, now) =
+            (self.running(), self.site.catalog.view(), UnixMillis::now());
+        let (records, gateways) = (view.list::<Proxy>()?, ProxyGateway::alive(view, now)?);
+        running.retain(|id, _| records.iter().any(|it| it.record.resource_id == *id));
+        let (mut report, mut unfinished, has_proxies) =
+            (ProxyGateway::default(), Vec::new(), !records.is_empty());
+        for stored in records {
+            let (id, setup) = (
+                stored.record.resource_id.clone(),
+                Setup::read(view, stored, now)?,
+            );
+            let own = match running.entry(id.clone()) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => match Running::start(self.site.clone(), setup.clone()) {
+                    Ok(started) => entry.insert(started),
+                    Err(error) => {
+                        tracing::error!(proxy = setup.name, %error, "a proxy cannot start");
+                        continue;
+                    }
+                },
+            };
+            let others = gateways
+                .iter()
+                .filter(|it| it.id != self.site.gateway && it.record.busy.contains(&id));
+            own.configure(setup.clone(), others.count() + 1);
+            for (drain_id, drain) in setup.drains {
+                if drain
+                    .interruption
+                    .servers
+                    .iter()
+                    .any(|server| own.proxy.uses(*server))
+                {
+                    unfinished.push(drain_id.clone());
+                }
+                report.drained.insert(drain_id, drain.since);
+            }
+            if own.proxy.clients() > 0 || own.proxy.usage().iter().any(|usage| usage.open > 0) {
+                report.busy.insert(id.clone());
+            }
+            report
+                .health
+                .extend(own.health.borrow().clone().map(|health| (id, health)));
+        }
+        report.drained.retain(|id, _| !unfinished.contains(id));
+        let report = has_proxies.then_some(report);
+        if *self.report.borrow() != report {
+            self.report.send_replace(report);
+        }
+        Ok(if unfinished.is_empty() {
+            POLL_EVERY
+        } else {
+            DRAIN_POLL_EVERY
+        })
+    }
+
+    /// Apart from `follow`, so that routes change while the catalog elects a leader.
+    async fn send_reports(&self) {
+        let mut reports = self.report.subscribe();
+        loop {
+            let (report, mut pause) = (
+                reports.borrow_and_update().clone(),
+                Duration::from_millis(ProxyGateway::RENEW_MS),
+            );
+            if let Some(report) = report.clone() {
+                let txn = Txn::new().put(
+                    &self.site.gateway,
+                    &ProxyGateway {
+                        seen_at: UnixMillis::now(),
+                        ..report
+                    },
+                );
+                if let Err(error) = self.site.catalog.commit(txn).await {
+                    tracing::debug!(%error, "the report on proxies will be sent again");
+                    pause = POLL_EVERY;
+                }
+            }
+            tokio::select! {
+                _ = reports.changed() => {}
+                () = sleep(pause), if report.is_some() => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! A proxy's settings and servers, as they follow from the catalog.
+
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Endpoint, Stored, View};
+use quorate_proxy::{Config, Route};
+use quorate_rds::catalogue::{Program, program_version};
+use quorate_rds::model::Desired;
+use quorate_rds::proxies::{Database, Drain, Proxy};
+
+const IDLE_SERVER_TIMEOUT: Duration = Duration::from_secs(300);
+/// A serverless cluster pauses only without connections.
+const IDLE_SERVERLESS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// One proxy at one moment.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Setup {
+    pub(crate) name: String,
+    pub(crate) proxy: Proxy,
+    pub(crate) database: Option<Database>,
+    /// Of the writer, and of the readers.
+    pub(crate) routes: [Route; 2],
+    /// Those in force, by their ids.
+    pub(crate) drains: Vec<(String, Drain)>,
+}
+
+fn refusal(why: &'static str) -> Route {
+    Route {
+        refusal: Some(why),
+        ..Route::default()
+    }
+}
+
+impl Setup {
+    pub(crate) fn read(
+        view: &View,
+        stored: Stored<Proxy>,
+        now: UnixMillis,
+    ) -> Result<Setup, CatalogError> {
+        // In this order, a drain is never seen to be over while the endpoint still leads to the old server.
+        let drains = view
+            .list::<Drain>()?
+            .into_iter()
+            .map(|it| (it.id, it.record));
+        let database = stored.record.database(view)?;
+        let drains = Vec::from_iter(drains.filter(|(_, drain)| {
+            database
+                .as_ref()
+                .is_some_and(|it| drain.is_in_force(it, now))
+        }));
+        let mut routes = match &database {
+            Some(database) if database.desired == Desired::Running => routes(view, database)?,
+            Some(_) => ["The proxy's database is stopped."; 2].map(refusal),
+            None => ["The target group doesn't have any associated instances."; 2].map(refusal),
+        };
+        for route in &mut routes {
+            for (_, drain) in &drains {
+                let drained = Vec::from_iter(
+                    route
+                        .targets
+                        .extract_if(.., |server| drain.interruption.servers.contains(server)),
+                );
+                route
+                    .draining
+                    .extend(drained.into_iter().filter(|_| drain.has_grace(now)));
+            }
+        }
+        Ok(Setup {
+            name: stored.id,
+            proxy: stored.record,
+            database,
+            routes,
+            drains,
+        })
+    }
+
+    /// `gateways` divide the connections among them.
+    pub(crate) fn config(&self, gateways: usize) -> Config {
+        let (proxy, group) = (&self.proxy, &self.proxy.group);
+        let share = |percent: u32| f64::from(percent) / 100.0 / gateways as f64;
+        let version = |it: &Database| match (
+            Program::of_version(&it.engine_version).title(),
+            program_version(&it.engine_version),
+        ) {
+            // Drivers strip the prefix, which MariaDB 10 sends for old replicas of MySQL.
+            ("MariaDB", version) => format!("5.5.5-{version}-MariaDB"),
+            (_, version) => version.to_owned(),
+        };
+        Config {
+            requires_tls: proxy.requires_tls,
+            logs_leases: proxy.debug_logging,
+            idle_client_timeout: Duration::from_secs(proxy.idle_client_timeout_s.into()),
+            borrow_timeout: Duration::from_secs(group.borrow_timeout_s.into()),
+            idle_server_timeout: if self.database.as_ref().is_some_and(|it| it.pauses) {
+                IDLE_SERVERLESS_TIMEOUT
+            } else {
+                IDLE_SERVER_TIMEOUT
+            },
+            connections_share: share(group.max_connections_percent),
+            idle_share: share(group.max_idle_percent),
+            init_query: group.init_query.clone(),
+            server_version: self
+                .database
+                .as_ref()
+                .map_or_else(|| String::from("8.4.0"), version),
+        }
+    }
+}
+
+fn routes(view: &View, database: &Database) -> Result<[Route; 2], CatalogError> {
+    let route = |id: &str| {
+        let route = |it: Endpoint| Route {
+            epoch: it.epoch,
+            targets: it.targets,
+            retiring: it.draining,
+            ..Route::default()
+        };
+        view.read(id)
+            .map(|found| found.map(|it| route(it.record)).unwrap_or_default())
+    };
+    let mut readers = database.reader_endpoint().map_or_else(
+        || {
+            Ok(refusal(
+                "Target group doesn't have any associated read-only instances.",
+            ))
+        },
+        |id| route(&id),
+    )?;
+    let writer = route(&database.writer_endpoint())?;
+    // A cluster's reader endpoint falls back on the writer. A read-only endpoint must not.
+    readers
+        .targets
+        .retain(|server| !writer.targets.contains(server));
+    Ok([writer, readers])
+}

@@ -1,0 +1,110 @@
+//! One proxy in this gateway, with the thread of its sessions.
+
+use std::io;
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_proxy::{Protocol, Proxy, Role};
+use quorate_rds::proxies::{EngineFamily, Health};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::watch;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument;
+
+use crate::host::ProxyHost;
+use crate::routes::Setup;
+use crate::site::Site;
+use crate::{health, metrics};
+
+/// Dropping it closes all its connections.
+pub(crate) struct Running {
+    pub(crate) host: Arc<ProxyHost>,
+    pub(crate) proxy: Arc<dyn Proxy>,
+    pub(crate) health: watch::Receiver<Option<Health>>,
+    sessions: Handle,
+    _stop: DropGuard,
+}
+
+impl Running {
+    pub(crate) fn start(site: Arc<Site>, setup: Setup) -> io::Result<Running> {
+        let protocol = match setup.proxy.family {
+            EngineFamily::Mysql => Protocol::Mysql,
+            EngineFamily::Postgresql => Protocol::Postgres,
+        };
+        let (host, stop) = (
+            Arc::new(ProxyHost::new(site, setup)),
+            CancellationToken::new(),
+        );
+        let (proxy, (report, health)) = (protocol.proxy(host.clone()), watch::channel(None));
+        let (runtime, stopped) = (
+            Builder::new_current_thread().enable_all().build()?,
+            stop.clone().cancelled_owned(),
+        );
+        let running = Running {
+            host: host.clone(),
+            proxy: proxy.clone(),
+            health,
+            sessions: runtime.handle().clone(),
+            _stop: stop.clone().drop_guard(),
+        };
+        std::thread::Builder::new()
+            .name(String::from("proxy"))
+            .spawn(move || runtime.block_on(stopped))?;
+        tokio::spawn(stop.run_until_cancelled_owned(async move {
+            tokio::join!(
+                host.follow_secrets(),
+                health::follow(&host, &*proxy, &report),
+                metrics::record(&host, &*proxy),
+                maintain(&host, &*proxy)
+            )
+        }));
+        Ok(running)
+    }
+
+    pub(crate) fn configure(&self, setup: Setup, gateways: usize) {
+        self.proxy
+            .configure(setup.config(gateways), setup.routes.clone());
+        if *self.host.setup.borrow() != setup {
+            self.host.setup.send_replace(setup);
+        }
+    }
+
+    /// None for an endpoint of another proxy.
+    pub(crate) fn role_of(&self, endpoint: &str) -> Option<Role> {
+        let setup = self.host.setup.borrow();
+        setup.proxy.listeners(&setup.name).get(endpoint).map(|it| {
+            if it.is_read_only {
+                Role::Reader
+            } else {
+                Role::Writer
+            }
+        })
+    }
+
+    pub(crate) fn serve(&self, role: Role, client: TcpStream) -> AbortOnDropHandle<io::Result<()>> {
+        let (proxy, span) = (
+            self.proxy.clone(),
+            tracing::info_span!("proxy", name = self.host.setup.borrow().name),
+        );
+        let session = async move {
+            proxy
+                .serve(role, tokio::net::TcpStream::from_std(client)?)
+                .await;
+            Ok(())
+        };
+        AbortOnDropHandle::new(self.sessions.spawn(session.instrument(span)))
+    }
+}
+
+async fn maintain(host: &ProxyHost, proxy: &dyn Proxy) {
+    let mut secrets = host.secrets.subscribe();
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(Duration::from_secs(1)) => proxy.maintain(),
+            // Otherwise a password that the database never accepted would reach the open connections.
+            _ = secrets.changed() => proxy.renew_connections(),
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! An instance, a Multi-AZ DB cluster or an Aurora cluster, as a proxy sees it.
+
+use quorate_base::Epoch;
+use quorate_control::{CatalogError, Stored, View};
+
+use crate::clusters::model::Cluster;
+use crate::clusters::records::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
+use crate::model::{Desired, Instance, Order, id_of_cluster, name_told};
+
+/// A proxy's target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the others are as in its record")]
+pub struct Database {
+    pub name: String,
+    pub resource_id: String,
+    pub is_cluster: bool,
+    pub is_read_replica: bool,
+    pub engine_version: String,
+    pub desired: Desired,
+    pub epoch: Epoch,
+    /// Whether it pauses when it has no connections.
+    pub pauses: bool,
+    /// Its DB instances.
+    pub members: Vec<DatabaseMember>,
+    /// The resource ids of those that are to reboot.
+    pub rebooting: Vec<String>,
+}
+
+/// One DB instance of a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs, reason = "they are as in its record")]
+pub struct DatabaseMember {
+    pub name: String,
+    pub is_writer: bool,
+    pub is_paused: bool,
+}
+
+impl Database {
+    /// The database with this resource id.
+    pub fn find(view: &View, resource_id: &str) -> Result<Option<Database>, CatalogError> {
+        let instance = view
+            .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
+            .pop();
+        let cluster = view
+            .lookup(resource_id, |it: &Cluster| it.resource_id == resource_id)?
+            .pop();
+        Ok(instance
+            .map(Database::of_instance)
+            .or(cluster.map(Database::of_cluster)))
+    }
+
+    /// The database with this identifier, in lower case.
+    pub(crate) fn named(
+        view: &View,
+        name: &str,
+        is_cluster: bool,
+    ) -> Result<Option<Database>, CatalogError> {
+        let found = if is_cluster {
+            view.read(name)?
+                .map(Database::of_cluster)
+                .or(view.read(&id_of_cluster(name))?.map(Database::of_instance))
+        } else {
+            view.read(name)?.map(Database::of_instance)
+        };
+        Ok(found.filter(|it| it.name == name))
+    }
+
+    fn of_instance(Stored { id, record, .. }: Stored<Instance>) -> Database {
+        let member = |name: &String, is_writer| DatabaseMember {
+            name: name.clone(),
+            is_writer,
+            is_paused: false,
+        };
+        let members = match &record.cluster {
+            Some(form) => form
+                .instances
+                .iter()
+                .map(|(zone, it)| {
+                    member(
+                        &it.id,
+                        record.topology.primary_zone().as_ref() == Some(zone),
+                    )
+                })
+                .collect(),
+            None => vec![member(&id, true)],
+        };
+        Database {
+            name: name_told(&id).to_owned(),
+            is_cluster: record.cluster.is_some(),
+            is_read_replica: record.source.is_some(),
+            engine_version: record.settings.engine_version,
+            desired: record.desired,
+            epoch: record.topology.epoch,
+            pauses: false,
+            members,
+            rebooting: Vec::from_iter(
+                (record.order == Some(Order::Reboot)).then(|| record.resource_id.clone()),
+            ),
+            resource_id: record.resource_id,
+        }
+    }
+
+    fn of_cluster(Stored { id, record, .. }: Stored<Cluster>) -> Database {
+        let members = record.members.iter().map(|(name, it)| DatabaseMember {
+            name: name.clone(),
+            is_writer: record.is_writer(name),
+            is_paused: it.is_paused(),
+        });
+        Database {
+            name: id,
+            is_cluster: true,
+            is_read_replica: false,
+            members: members.collect(),
+            desired: record.desired,
+            epoch: record.epoch,
+            pauses: record
+                .settings
+                .scaling
+                .is_some_and(|scaling| scaling.pauses()),
+            rebooting: record
+                .members
+                .values()
+                .filter(|it| it.order.is_some())
+                .map(|it| it.resource_id.clone())
+                .collect(),
+            engine_version: record.settings.engine_version,
+            resource_id: record.resource_id,
+        }
+    }
+
+    /// The id of the endpoint that leads to its writer.
+    pub fn writer_endpoint(&self) -> String {
+        if self.is_cluster {
+            writer_endpoint_id(&self.name)
+        } else {
+            member_endpoint_id(&self.name)
+        }
+    }
+
+    /// The id of the endpoint that leads to its readers, if it has any.
+    pub fn reader_endpoint(&self) -> Option<String> {
+        self.members
+            .iter()
+            .any(|it| !it.is_writer)
+            .then(|| reader_endpoint_id(&self.name))
+    }
+}

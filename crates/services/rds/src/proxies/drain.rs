@@ -1,0 +1,208 @@
+//! A planned change waits until proxies have finished their transactions on the servers that it interrupts.
+//!
+//! ```text
+//! the change is due ─► Drain ─► each gateway holds new transactions, and reports ─► the change ─► the drain is over
+//! ```
+//!
+//! Safety never depends on it, so every wait is bounded.
+
+use std::net::SocketAddr;
+
+use quorate_base::{Epoch, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Plan, Record, Txn, View, key_of};
+use serde::{Deserialize, Serialize};
+
+use super::{Database, Proxy, ProxyGateway};
+use crate::clusters::model::{Cluster, ClusterMember};
+use crate::model::Instance;
+
+/// Running transactions get so long.
+const GRACE_MS: u64 = 5_000;
+/// The change goes ahead without the gateways that have not reported.
+const GO_AHEAD_MS: u64 = GRACE_MS + 1_000;
+/// A change that has not begun by then needs another drain.
+const RENEW_MS: u64 = GO_AHEAD_MS + 2_000;
+/// Clients go on, even if the change never came.
+const EXPIRY_MS: u64 = RENEW_MS + 2_000;
+
+/// A planned failover or reboot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Interruption {
+    /// The resource id of an instance or a cluster.
+    pub database: String,
+    /// Its epoch before the change.
+    pub epoch: Epoch,
+    /// The servers that stop or change their role.
+    pub servers: Vec<SocketAddr>,
+    /// For a reboot, the resource id of the DB instance.
+    pub reboot_of: Option<String>,
+}
+
+/// An interruption that gateways prepare for. Id in the catalog: the resource id of the database, or of the instance that reboots.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drain {
+    /// The change.
+    pub interruption: Interruption,
+    /// When it was announced.
+    pub since: UnixMillis,
+}
+
+impl Record for Drain {
+    const TABLE: &'static str = "rds/drain";
+    const VERSION: u32 = 1;
+}
+
+/// Whether an interruption may begin.
+#[derive(Debug)]
+pub enum Clearance {
+    /// It may.
+    Granted,
+    /// It must wait. The plan announces it, unless that is done.
+    Pending(Option<Plan>),
+}
+
+impl Interruption {
+    /// A failover of an instance or a Multi-AZ DB cluster, whose readers then follow another writer.
+    pub(crate) fn failover(instance: &Instance) -> Interruption {
+        let servers = instance
+            .topology
+            .members
+            .values()
+            .filter_map(|member| member.address)
+            .collect();
+        Interruption {
+            database: instance.resource_id.clone(),
+            epoch: instance.topology.epoch,
+            servers,
+            reboot_of: None,
+        }
+    }
+
+    /// A reboot of its primary.
+    pub(crate) fn reboot(instance: &Instance) -> Interruption {
+        let servers = Vec::from_iter(
+            instance
+                .topology
+                .primary_member()
+                .and_then(|member| member.address),
+        );
+        Interruption {
+            servers,
+            reboot_of: Some(instance.resource_id.clone()),
+            ..Interruption::failover(instance)
+        }
+    }
+
+    /// A change of an Aurora cluster that interrupts these members.
+    pub fn of_members<'a>(
+        cluster: &Cluster,
+        members: impl IntoIterator<Item = &'a ClusterMember>,
+    ) -> Interruption {
+        let servers = members
+            .into_iter()
+            .filter_map(|member| member.address)
+            .collect();
+        Interruption {
+            database: cluster.resource_id.clone(),
+            epoch: cluster.epoch,
+            servers,
+            reboot_of: None,
+        }
+    }
+
+    /// Records that cannot be read hold nothing up.
+    pub fn clearance(&self, view: &View, now: UnixMillis) -> Clearance {
+        self.decide(view, now).unwrap_or_else(|error| {
+            tracing::error!(%error, "a planned change does not wait for proxies");
+            Clearance::Granted
+        })
+    }
+
+    fn decide(&self, view: &View, now: UnixMillis) -> Result<Clearance, CatalogError> {
+        if view
+            .table::<Proxy>()?
+            .indexed(&self.database)
+            .next()
+            .is_none()
+        {
+            return Ok(Clearance::Granted);
+        }
+        let id = self.reboot_of.as_ref().unwrap_or(&self.database);
+        let announced = view
+            .read::<Drain>(id)?
+            .map(|it| it.record)
+            .filter(|it| it.interruption == *self && now.millis_since(it.since) < RENEW_MS);
+        let Some(Drain { since, .. }) = announced else {
+            let txn = Txn::new().put(
+                id,
+                &Drain {
+                    interruption: self.clone(),
+                    since: now,
+                },
+            );
+            return Ok(Clearance::Pending(Some(Plan {
+                txn,
+                what: format!("{id}: proxies drain"),
+            })));
+        };
+        let have_reported = ProxyGateway::alive(view, now)?
+            .iter()
+            .all(|it| it.record.drained.get(id) == Some(&since));
+        Ok(if have_reported || now.millis_since(since) >= GO_AHEAD_MS {
+            Clearance::Granted
+        } else {
+            Clearance::Pending(None)
+        })
+    }
+
+    /// For agents: announces the interruption if need be. True once it may begin.
+    pub async fn request(&self, catalog: &Catalog) -> Result<bool, CatalogError> {
+        match self.clearance(catalog.view(), UnixMillis::now()) {
+            Clearance::Granted => Ok(true),
+            Clearance::Pending(Some(plan)) => catalog.commit(plan.txn).await.map(|_| false),
+            Clearance::Pending(None) => Ok(false),
+        }
+    }
+
+    /// The keys whose change may grant a pending clearance.
+    pub fn inputs() -> String {
+        key_of::<ProxyGateway>("")
+    }
+}
+
+impl Drain {
+    /// Whether its servers get no new transactions.
+    pub fn is_in_force(&self, database: &Database, now: UnixMillis) -> bool {
+        let Interruption {
+            database: id,
+            epoch,
+            reboot_of,
+            ..
+        } = &self.interruption;
+        *id == database.resource_id
+            && *epoch == database.epoch
+            && reboot_of.iter().all(|id| database.rebooting.contains(id))
+            && now.millis_since(self.since) < EXPIRY_MS
+    }
+
+    /// Whether running transactions may still finish.
+    pub fn has_grace(&self, now: UnixMillis) -> bool {
+        now.millis_since(self.since) < GRACE_MS
+    }
+
+    /// Removes the drains that are over.
+    pub(crate) fn plan_removals(view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
+        let mut plans = Vec::new();
+        for stored in view.list::<Drain>()? {
+            if !Database::find(view, &stored.record.interruption.database)?
+                .is_some_and(|it| stored.record.is_in_force(&it, now))
+            {
+                plans.push(Plan {
+                    txn: Txn::new().remove(&stored),
+                    what: format!("{}: the drain is over", stored.id),
+                });
+            }
+        }
+        Ok(plans)
+    }
+}

@@ -1,0 +1,62 @@
+//! Each gateway's report on the proxies that it runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Record, Stored, View};
+use serde::{Deserialize, Serialize};
+
+use super::Proxy;
+
+/// Written while the region has proxies. Id in the catalog: the gateway's name.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProxyGateway {
+    /// When it was written.
+    pub seen_at: UnixMillis,
+    /// The proxies with clients here, by resource id. Such gateways divide a proxy's connections among them.
+    pub busy: BTreeSet<String>,
+    /// The drains that are complete here, by their ids, with their starts.
+    pub drained: BTreeMap<String, UnixMillis>,
+    /// By the proxies' resource ids.
+    pub health: BTreeMap<String, Health>,
+}
+
+/// The outcome of a proxy's last trial login.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// The resource id of the database that was tried.
+    pub database: String,
+    /// `TargetHealth.Reason`; none if a login succeeded.
+    pub reason: Option<String>,
+    /// The secrets and logins that failed.
+    pub description: Option<String>,
+}
+
+impl ProxyGateway {
+    /// How often an unchanged record is written.
+    pub const RENEW_MS: u64 = 5_000;
+
+    /// The worst that a gateway reports of a proxy's present target.
+    pub fn health_of(
+        view: &View,
+        proxy: &Proxy,
+        now: UnixMillis,
+    ) -> Result<Option<Health>, CatalogError> {
+        let reports = ProxyGateway::alive(view, now)?
+            .into_iter()
+            .filter_map(|mut it| it.record.health.remove(&proxy.resource_id));
+        Ok(reports
+            .filter(|it| Some(&it.database) == proxy.group.database.as_ref())
+            .max_by_key(|it| it.reason.is_some()))
+    }
+
+    /// The gateways that have not missed two renewals.
+    pub fn alive(view: &View, now: UnixMillis) -> Result<Vec<Stored<ProxyGateway>>, CatalogError> {
+        view.select(|it: &ProxyGateway| now.millis_since(it.seen_at) < 3 * ProxyGateway::RENEW_MS)
+    }
+}
+
+impl Record for ProxyGateway {
+    const TABLE: &'static str = "rds/proxy-gateway";
+    const VERSION: u32 = 1;
+}

@@ -1,0 +1,172 @@
+//! One DB proxy, with its target group and its endpoints.
+
+use std::collections::BTreeMap;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, EndpointAddress, Record, View};
+use serde::{Deserialize, Serialize};
+
+use super::Database;
+use crate::catalogue::Program;
+use crate::model::Tag;
+
+/// A DB proxy. Id in the catalog: its name, in lower case.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the others are AWS's members")]
+pub struct Proxy {
+    /// The end of its ARN, as in `prx-0123456789abcdef0`.
+    pub resource_id: String,
+    pub family: EngineFamily,
+    pub auth: Vec<ProxyAuth>,
+    pub role_arn: String,
+    pub requires_tls: bool,
+    pub idle_client_timeout_s: u32,
+    pub debug_logging: bool,
+    pub updated_at: UnixMillis,
+    pub tags: Vec<Tag>,
+    pub group: TargetGroup,
+    /// By their names. One is [`Proxy::DEFAULT`].
+    pub endpoints: BTreeMap<String, ProxyEndpoint>,
+}
+
+/// `EngineFamily`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EngineFamily {
+    /// MySQL and MariaDB.
+    Mysql,
+    /// PostgreSQL.
+    Postgresql,
+}
+
+/// `UserAuthConfig`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "they are AWS's members")]
+pub struct ProxyAuth {
+    pub secret_arn: String,
+    pub requires_iam: bool,
+    pub client_password_type: String,
+    pub description: Option<String>,
+    pub user_name: Option<String>,
+}
+
+/// A proxy's only target group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the others are AWS's members")]
+pub struct TargetGroup {
+    pub resource_id: String,
+    /// The resource id of an instance or a cluster, which may have been deleted.
+    pub database: Option<String>,
+    pub max_connections_percent: u32,
+    pub max_idle_percent: u32,
+    pub borrow_timeout_s: u32,
+    pub pinning_filters: Vec<String>,
+    pub init_query: String,
+    pub tags: Vec<Tag>,
+}
+
+/// An address at which a proxy listens.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "they are AWS's members")]
+pub struct ProxyEndpoint {
+    pub resource_id: String,
+    pub created_at: UnixMillis,
+    pub at: EndpointAddress,
+    pub is_read_only: bool,
+    pub network: Network,
+    pub tags: Vec<Tag>,
+}
+
+/// Only recorded: a region has one network.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "they are AWS's members")]
+pub struct Network {
+    pub vpc: String,
+    pub subnets: Vec<String>,
+    pub security_groups: Vec<String>,
+}
+
+impl EngineFamily {
+    /// The family of an instance or a cluster.
+    pub fn of_version(engine_version: &str) -> EngineFamily {
+        if Program::of_version(engine_version).traits().greets_first {
+            EngineFamily::Mysql
+        } else {
+            EngineFamily::Postgresql
+        }
+    }
+
+    /// The word on the wire.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            EngineFamily::Mysql => "MYSQL",
+            EngineFamily::Postgresql => "POSTGRESQL",
+        }
+    }
+
+    /// The port that clients assume, because the API reports none.
+    pub fn port(self) -> u16 {
+        match self {
+            EngineFamily::Mysql => 3306,
+            EngineFamily::Postgresql => 5432,
+        }
+    }
+}
+
+/// Whether an id of the endpoint table is a proxy's.
+pub fn is_proxy_endpoint(id: &str) -> bool {
+    id.starts_with("rds-proxy")
+}
+
+impl Proxy {
+    /// The name of the target group, and of the first endpoint.
+    pub const DEFAULT: &str = "default";
+
+    /// The id in the endpoint table of one of a proxy's endpoints.
+    pub fn endpoint_id(proxy: &str, endpoint: &str) -> String {
+        if endpoint == Proxy::DEFAULT {
+            format!("rds-proxy:{proxy}")
+        } else {
+            format!("rds-proxy-endpoint:{endpoint}")
+        }
+    }
+
+    /// Its endpoints by their ids in the endpoint table.
+    pub fn listeners(&self, name: &str) -> BTreeMap<String, &ProxyEndpoint> {
+        self.endpoints
+            .iter()
+            .map(|(endpoint, it)| (Proxy::endpoint_id(name, endpoint), it))
+            .collect()
+    }
+
+    /// Its target, if it has one that exists.
+    pub fn database(&self, view: &View) -> Result<Option<Database>, CatalogError> {
+        self.group
+            .database
+            .as_ref()
+            .map_or(Ok(None), |id| Database::find(view, id))
+    }
+
+    /// The tags of the proxy, of its group or of an endpoint.
+    pub(crate) fn tags_of(&mut self, kind: &str, resource_id: &str) -> Option<&mut Vec<Tag>> {
+        match kind {
+            "db-proxy" => (self.resource_id == resource_id).then_some(&mut self.tags),
+            "target-group" => {
+                (self.group.resource_id == resource_id).then_some(&mut self.group.tags)
+            }
+            _ => self
+                .endpoints
+                .values_mut()
+                .find(|it| it.resource_id == resource_id)
+                .map(|it| &mut it.tags),
+        }
+    }
+}
+
+impl Record for Proxy {
+    const TABLE: &'static str = "rds/proxy";
+    const VERSION: u32 = 1;
+
+    fn index_keys(&self) -> Vec<&str> {
+        Vec::from_iter(self.group.database.as_deref())
+    }
+}
