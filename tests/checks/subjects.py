@@ -35,6 +35,7 @@ WORDS = {
     "packaging": ("test_archive.py", "test_image", "kubernetes", "package"),
     "policy": ("access", "kms_rights", "permissions"),
     "postgres": ("equal_copies", "extensions", "logical_slots", "major_upgrades", "multi_az", "postgres"),
+    "proxies": ("proxy",),
     "quorate": ("first_steps", "mode_for_tests", "region"),
     "secrets": ("access_steps", "small_services"),
     "rds": ("instances", "members", "multi_az", "parameters", "point_in_time", "read_replicas", "snapshots"),

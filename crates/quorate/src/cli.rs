@@ -374,7 +374,9 @@ fn default_filter(command: &Command) -> EnvFilter {
         Command::Node(_) => {
             "info,openraft=off,quorate_region::transport=warn,fjall=warn,lsm_tree=warn"
         }
-        Command::Up(_) | Command::Gateway(_) => "warn,openraft=error,quorate::journal=info",
+        Command::Up(_) | Command::Gateway(_) => {
+            "warn,openraft=error,quorate::journal=info,quorate_proxy=info,quorate_proxies=info"
+        }
         _ => "error",
     })
 }

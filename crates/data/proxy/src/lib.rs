@@ -4,7 +4,7 @@
 //!
 //! Invariants
 //! - A client's statement is sent to one server, once.
-//! - A connection is reset before its next client, unless the last one ran only plain queries and had the same settings.
+//! - A connection is reset before its next client, unless the last one had the same settings and cannot have run stored code.
 
 mod config;
 mod failure;

@@ -27,10 +27,12 @@ pub(super) struct Command {
 
 impl Command {
     pub(super) fn parse(mut packet: BytesMut, statements: &Statements) -> Result<Command> {
-        let (code, argument) = (Fields(&packet).byte()?, packet.split_off(1));
+        let (code, mut argument) = (Fields(&packet).byte()?, packet.split_off(1));
         let statement = match code {
             com::EXECUTE | com::LONG_DATA | com::RESET | com::FETCH => {
-                statements.get(Fields(&argument).u32_le()?)
+                let id = statements.resolve(Fields(&argument).u32_le()?);
+                argument[..4].copy_from_slice(&id.to_le_bytes());
+                statements.get(id)
             }
             _ => None,
         };
@@ -131,7 +133,9 @@ impl Held {
     ) -> Result<()> {
         let connection = self.lease.connection();
         if command.code == com::PREPARE || command.statement.is_some() {
-            connection.close_statements(self.busy_statements.is_empty() && self.pin.is_none());
+            connection.close_statements(
+                self.busy_statements.is_empty() && self.pin.is_none() && !self.has_changed_database,
+            );
         }
         let mut argument = if command.code == com::EXECUTE {
             statements.with_types(&command.argument)?
@@ -150,7 +154,12 @@ impl Held {
                 Err(failure) => return Err(failure),
             }
         }
-        connection.is_tainted |= command.effects.taints;
+        if command.effects.changes_database {
+            connection.prepare_all(statements).await?;
+        }
+        if command.code == com::PREPARE {
+            statements.forget_newest();
+        }
         self.is_sent = true;
         put_command(&mut connection.peer, command.code, &argument);
         let response = relay(command, connection, client, statements).await?;
@@ -185,8 +194,7 @@ impl Held {
             self.has_warnings = response.has_warnings || response.has_failed;
             self.has_own_diagnostics = true;
         }
-        // Warnings quote values, and MariaDB keeps them across statements without tables.
-        self.lease.connection().is_tainted |= response.has_warnings || response.has_failed;
+
         if command.statement.is_some() {
             let id = Fields(&command.argument).u32_le()?;
             let has_cursor = response.status.is_some_and(|status| {

@@ -33,10 +33,10 @@ pub(crate) struct Connection {
     pub(super) initial: Variables,
     /// `init_connect` and the proxy's init query, which a reset undoes.
     pub(super) scripts: Vec<Vec<u8>>,
-    /// The variables of its last client.
-    pub(super) variables: Variables,
-    /// Whether it may have other state of that client.
-    pub(super) is_tainted: bool,
+    /// Whether a client has had it. Any query may leave state, because a view can call a stored function.
+    pub(super) is_used: bool,
+    /// Restores the role of the login, which a procedure can change and a reset does not restore.
+    pub(super) set_role: Vec<u8>,
     pub(super) prepared: Prepared,
     has_multi_statements: bool,
     connections_max: usize,
@@ -46,6 +46,11 @@ impl Connection {
     /// Runs a command of the proxy's own. Returns its last row, or the head of a prepared statement.
     pub(super) async fn call(&mut self, command: u8, argument: &[u8]) -> Result<BytesMut> {
         put_command(&mut self.peer, command, argument);
+        self.response_to(command).await
+    }
+
+    /// The second half of `call`, for commands that were sent together.
+    pub(super) async fn response_to(&mut self, command: u8) -> Result<BytesMut> {
         let (mut response, mut kept) = (Response::to(command), BytesMut::new());
         while response.next != Next::Nothing {
             let (kind, packet) = (
@@ -84,6 +89,39 @@ impl Connection {
             _ => fields.encoded_bytes().map(|value| Some(value.to_vec())),
         };
         columns.iter().map(value).collect()
+    }
+
+    /// Runs the init query, and notes the state that each session begins with.
+    async fn initialize(&mut self, init_query: &[u8]) -> Result<()> {
+        let mut facts = self
+            .select(&["@@max_connections", "@@init_connect", "CURRENT_ROLE()"])
+            .await?
+            .into_iter();
+        self.connections_max = facts
+            .next()
+            .flatten()
+            .and_then(|it| text(&it).parse().ok())
+            .ok_or(Failure::Protocol("max_connections is no number"))?;
+        self.scripts = vec![
+            facts.next().flatten().unwrap_or_default(),
+            init_query.to_vec(),
+        ];
+
+        if self.is_mariadb {
+            self.set_role = match facts.next().flatten() {
+                Some(role) => format!("SET ROLE `{}`", text(&role).replace('`', "``")).into_bytes(),
+                None => b"SET ROLE NONE".to_vec(),
+            };
+        }
+        self.run_script(init_query).await?;
+        let names = CHARACTER_SET
+            .into_iter()
+            .chain(["sql_mode", "wait_timeout", "last_insert_id"])
+            .map(str::to_owned)
+            .collect();
+        self.initial = self.read_variables(&names).await?;
+        self.initial_status = self.status;
+        Ok(())
     }
 
     pub(super) async fn run_script(&mut self, script: &[u8]) -> Result<()> {
@@ -176,32 +214,16 @@ impl Server for Connection {
             initial_status: StatusFlags::empty(),
             initial: Variables::new(),
             scripts: Vec::new(),
-            variables: Variables::new(),
-            is_tainted: false,
+            is_used: false,
+            set_role: b"SET ROLE DEFAULT".to_vec(),
             prepared: Prepared::default(),
             has_multi_statements: flags_of(&login.options)?
                 .contains(CapabilityFlags::CLIENT_MULTI_STATEMENTS),
             connections_max: 0,
         };
-        let init_query = shared.config().init_query.clone().into_bytes();
-        connection.run_script(&init_query).await?;
-        let mut facts = connection
-            .select(&["@@max_connections", "@@init_connect"])
-            .await?
-            .into_iter()
-            .flatten();
-        connection.connections_max = facts
-            .next()
-            .and_then(|it| text(&it).parse().ok())
-            .ok_or(Failure::Protocol("max_connections is no number"))?;
-        connection.scripts = facts.chain([init_query]).collect();
-        let names = CHARACTER_SET
-            .into_iter()
-            .chain(["sql_mode", "wait_timeout", "last_insert_id"])
-            .map(str::to_owned)
-            .collect();
-        connection.initial = connection.read_variables(&names).await?;
-        connection.initial_status = connection.status;
+        connection
+            .initialize(shared.config().init_query.as_bytes())
+            .await?;
         Ok(connection)
     }
 

@@ -13,8 +13,6 @@ const VARIABLES_MAX: usize = 1_000;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Effects {
-    /// It may run stored code, which can leave any state behind.
-    pub(super) taints: bool,
     pub(super) variables: BTreeSet<String>,
     pub(super) changes_database: bool,
     pub(super) pin: Option<&'static str>,
@@ -37,11 +35,8 @@ pub(super) struct Effects {
 
 impl Effects {
     pub(super) fn of(sql: &[u8]) -> Effects {
-        // The meaning of these depends on `sql_mode` and the character set, so the tokens may be wrong.
-        let mut effects = Effects {
-            taints: memchr::memchr2(b'\\', b'"', sql).is_some(),
-            ..Effects::default()
-        };
+        let mut effects = Effects::default();
+        let has_at_sign = sql.contains(&b'@');
         let mut lexer = Lexer::new(sql, Protocol::Mysql);
         let (mut previous, mut buffer) = (END, WordBuffer::default());
         while let Some(token) = lexer.next() {
@@ -51,7 +46,6 @@ impl Effects {
             }
             let is_call = || lexer.peek() == Token::Symbol(b'(');
             match (token, word) {
-                (Token::Symbol(b'('), _) => effects.taints |= previous.may_be_routine(),
                 // The others are `@@name` and `'user'@'host'`.
                 (Token::Symbol(b'@'), _)
                     if previous != token
@@ -74,11 +68,13 @@ impl Effects {
                 (_, b"found_rows" | b"row_count") => {
                     effects.reads_counts |= is_call() && !effects.may_commit
                 }
-                (
-                    _,
-                    b"warnings" | b"errors" | b"warning_count" | b"error_count" | b"diagnostics",
-                ) => effects.reads_warnings = true,
-                (_, b"update" | b"delete" | b"next" | b"nextval") => effects.taints = true,
+                (_, b"warnings" | b"errors") => {
+                    effects.reads_warnings |= previous.is("show") || previous == Token::Symbol(b')')
+                }
+                (_, b"warning_count" | b"error_count") => effects.reads_warnings |= has_at_sign,
+                (_, b"diagnostics") => {
+                    effects.reads_warnings |= previous.is_any(&["get", "current"])
+                }
                 _ => {}
             }
             previous = token;
@@ -98,10 +94,7 @@ impl Effects {
                 verb,
                 b"insert" | b"update" | b"delete" | b"replace" | b"savepoint" | b"release"
             );
-        // MariaDB runs compound statements: BEGIN NOT ATOMIC.
-        self.taints |= !is_query
-            && (!matches!(verb, b"begin" | b"start" | b"commit" | b"rollback" | b"set")
-                || rest.peek().is_any(&["not", "statement"]));
+
         match verb {
             b"set" => self.set(rest),
             b"use" => self.changes_database = true,

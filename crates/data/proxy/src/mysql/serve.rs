@@ -197,7 +197,6 @@ impl Session<'_> {
             let connection = held.lease.connection();
             self.variables
                 .extend(connection.read_variables(&held.changed_variables).await?);
-            connection.variables = self.variables.clone();
         }
         if held.has_changed_database {
             let login = database_of(held).await?;
@@ -220,8 +219,8 @@ impl Session<'_> {
                 lease.previous == Some(std::mem::replace(&mut self.last_lease, lease.number));
             let (mut server, connection) = (lease.server.clone(), lease.connection());
             if !is_continued
-                && (connection.is_tainted
-                    || connection.variables != self.variables
+                && (std::mem::replace(&mut connection.is_used, true)
+                    || !self.variables.is_empty()
                     || connection.status != self.status)
             {
                 tokio::select! {
@@ -289,7 +288,13 @@ impl Session<'_> {
         loop {
             let held = match self.held.take() {
                 Some(held) => held,
-                None => self.borrow().await?,
+                None => match self.borrow().await {
+                    Err(Failure::Canceled) if command.runs_sql() => {
+                        put_error(self.peer, &Failure::Canceled);
+                        return Ok(());
+                    }
+                    other => other?,
+                },
             };
             let held = self.held.insert(held);
             if effects.reads_counts && !held.has_own_diagnostics {

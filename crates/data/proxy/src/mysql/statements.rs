@@ -25,12 +25,23 @@ pub(super) struct Statement {
 pub(super) struct Statements {
     by_id: HashMap<u32, (Arc<Statement>, Vec<u8>)>,
     last_id: u32,
+    /// The id from the last PREPARE, if that succeeded.
+    newest: Option<u32>,
     bytes: usize,
 }
 
 impl Statements {
     pub(super) fn is_empty(&self) -> bool {
         self.by_id.is_empty()
+    }
+
+    /// MariaDB's drivers send an EXECUTE right behind its PREPARE, with the id -1.
+    pub(super) fn resolve(&self, id: u32) -> u32 {
+        self.newest.filter(|_| id == u32::MAX).unwrap_or(id)
+    }
+
+    pub(super) fn forget_newest(&mut self) {
+        self.newest = None;
     }
 
     pub(super) fn get(&self, id: u32) -> Option<Arc<Statement>> {
@@ -47,6 +58,7 @@ impl Statements {
             "more than 64 MiB of prepared statements in one session",
         ))?;
         self.by_id.insert(self.last_id, (statement, Vec::new()));
+        self.newest = Some(self.last_id);
         Ok(self.last_id)
     }
 
@@ -93,6 +105,18 @@ impl Connection {
             }
             stays
         });
+    }
+
+    /// For a change of the database: a statement stays bound to the one in which it was prepared.
+    pub(super) async fn prepare_all(&mut self, statements: &Statements) -> Result<()> {
+        for (statement, _) in statements.by_id.values() {
+            match self.id_of(statement).await {
+                // Its table may be gone, which must not fail the change.
+                Err(refusal @ Failure::Server { .. }) if !refusal.is_server_away() => {}
+                other => _ = other?,
+            }
+        }
+        Ok(())
     }
 
     /// This connection's id for a statement, which it prepares if need be.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_common::constants::StatusFlags;
 
 use super::Connection;
-use super::packet::com;
+use super::packet::{com, put_command};
 use crate::failure::Result;
 use crate::fields::text;
 
@@ -56,7 +56,10 @@ impl Connection {
         variables: &Variables,
         status: StatusFlags,
     ) -> Result<()> {
-        self.call(com::RESET_CONNECTION, b"").await?;
+        put_command(&mut self.peer, com::RESET_CONNECTION, b"");
+        put_command(&mut self.peer, com::QUERY, &self.set_role);
+        self.response_to(com::RESET_CONNECTION).await?;
+        self.response_to(com::QUERY).await?;
         self.prepared.clear();
         for script in self.scripts.clone() {
             self.run_script(&script).await?;
@@ -73,7 +76,7 @@ impl Connection {
             format!("SET autocommit={autocommit}{assignments}").as_bytes(),
         )
         .await?;
-        (self.variables, self.is_tainted) = (variables.clone(), false);
+
         Ok(())
     }
 }

@@ -2,14 +2,16 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 
 use super::message::{
-    SSL_REQUEST, VERSION_3, auth, columns, put, put_untagged, read, server_error,
+    SSL_REQUEST, VERSION_3, auth, columns, put, put_error, put_untagged, read, server_error,
 };
 use super::scram::Keys;
 use super::session::ServerState;
@@ -20,6 +22,9 @@ use crate::pool::{Login, Pooled};
 use crate::registry::Client;
 use crate::shared::{Server, Shared};
 
+/// Stored code that was created past this proxy is noticed within this time.
+const SURVEY_TTL: Duration = Duration::from_secs(5);
+
 pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) state: ServerState,
@@ -27,12 +32,28 @@ pub(crate) struct Connection {
     /// The ParameterStatus messages of its login, but for `application_name`.
     pub(super) greeting: Arc<BytesMut>,
     connections_max: usize,
+    surveyed_at: Instant,
+    /// `Cache::code_changes` at that time.
+    code_changes: u64,
 }
 
-/// Makes logins cheap.
+impl Connection {
+    /// Forgets the survey of stored code if it may be out of date.
+    pub(super) fn expire_survey(&mut self, cache: &Cache) {
+        let changes = cache.code_changes.load(Ordering::Relaxed);
+        if changes != self.code_changes || self.surveyed_at.elapsed() > SURVEY_TTL {
+            self.state.stored_code = None;
+            (self.surveyed_at, self.code_changes) = (Instant::now(), changes);
+        }
+    }
+}
+
+/// Makes logins and resets cheap.
 #[derive(Default)]
 pub(crate) struct Cache {
     pub(super) keys: Keys,
+    /// Counts the transactions that may have created stored code.
+    pub(super) code_changes: AtomicU64,
     /// The greetings of open connections, so that a login need not wait for a free one.
     greetings: Mutex<HashMap<(SocketAddr, Login), Weak<BytesMut>>>,
 }
@@ -140,6 +161,8 @@ impl Server for Connection {
         Ok(Connection {
             peer,
             state: ServerState::new(init_query),
+            surveyed_at: Instant::now(),
+            code_changes: 0,
             cancel_key,
             greeting: shared.cache.share_greeting(address, login, greeting),
             connections_max: text(connections_max)
@@ -153,8 +176,7 @@ impl Server for Connection {
     }
 
     fn report(peer: &mut Peer, failure: &Failure) {
-        let fields = format!("SFATAL\0VFATAL\0C{}\0M{failure}\0\0", failure.codes().0);
-        put(&mut peer.buffers.output, b'E', &[fields.as_bytes()]);
+        put_error(&mut peer.buffers.output, "FATAL", failure);
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Effects {
     pub(super) reads_sequence: bool,
     /// Idle connections would block it, or would not notice it.
     pub(super) renews_pool: bool,
+    /// It may create a view, a policy or a routine.
+    pub(super) stores_code: bool,
     /// Its first statement opens a transaction block.
     pub(super) begins: bool,
     /// One of its statements ends a transaction block.
@@ -65,6 +67,9 @@ impl Effects {
                 (_, b"temp" | b"temporary") => {
                     self.adds_state |=
                         previous.is_any(&["create", "into", "local", "global", "replace"])
+                }
+                (_, b"view" | b"rule" | b"policy" | b"function" | b"procedure" | b"extension") => {
+                    self.stores_code |= is_block || first.is("create")
                 }
                 (_, b"hold") => self.adds_state |= previous.is("with"),
                 (_, b"set_config") if lexer.peek() == Token::Symbol(b'(') => {

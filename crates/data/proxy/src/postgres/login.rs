@@ -52,6 +52,8 @@ pub(super) async fn log_in(
             GSS_REQUEST => peer.buffers.output.put_u8(b'N'),
             CANCEL_REQUEST => {
                 cancel(shared, fields.u32_be()?, fields.u32_be()?).await;
+                // libpq takes the end of TLS without its closing alert for a failure.
+                peer.close().await?;
                 return Ok(None);
             }
             version => {

@@ -66,6 +66,14 @@ pub(super) fn put_untagged(output: &mut BytesMut, parts: &[&[u8]]) {
     parts.iter().for_each(|part| output.extend_from_slice(part));
 }
 
+pub(super) fn put_error(output: &mut BytesMut, severity: &str, failure: &Failure) {
+    let fields = format!(
+        "S{severity}\0V{severity}\0C{}\0M{failure}\0\0",
+        failure.codes().0
+    );
+    put(output, b'E', &[fields.as_bytes()]);
+}
+
 /// One field of an ErrorResponse.
 pub(super) fn error_field(body: &[u8], code: u8) -> &[u8] {
     body.split(|byte| *byte == 0)

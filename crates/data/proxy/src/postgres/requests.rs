@@ -38,7 +38,7 @@ impl Attached<'_> {
             }
             b'B' => {
                 let portal = fields.string()?;
-                if let Some(statement) = self.prepared(fields.string()?, output) {
+                if let Some(statement) = self.prepared(fields.string()?, output)? {
                     self.note(&statement.effects, output);
                     put(
                         output,
@@ -51,7 +51,7 @@ impl Attached<'_> {
             }
             b'D' => {
                 if fields.byte()? == b'S'
-                    && let Some(statement) = self.prepared(fields.string()?, output)
+                    && let Some(statement) = self.prepared(fields.string()?, output)?
                 {
                     put(output, b'D', &[b"S", statement.server_name(), b"\0"]);
                     return Ok(());
@@ -100,14 +100,23 @@ impl Attached<'_> {
     }
 
     /// The client's statement of this name. It is prepared first if the server lacks it.
-    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Option<Arc<Statement>> {
-        let Some(statement) = self.session.statements.get(name) else {
+    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Result<Option<Arc<Statement>>> {
+        let Some(mut statement) = self.session.statements.get(name) else {
             if name.is_empty() {
                 // The server may have the last client's.
                 self.close(name, output);
             }
-            return None;
+            return Ok(None);
         };
+        // Under its old digest, other clients would get a statement that was parsed with this one's settings.
+        if statement.settings != self.session.settings {
+            statement = Arc::new(Statement::new(
+                name,
+                &statement.definition,
+                &self.session.settings,
+            )?);
+            self.session.statements.insert(name, statement.clone())?;
+        }
         let is_there = statement
             .digest
             .map_or(self.progress.has_unnamed, |digest| {
@@ -120,7 +129,7 @@ impl Attached<'_> {
         if !is_there {
             self.parse(statement.clone(), None, output);
         }
-        Some(statement)
+        Ok(Some(statement))
     }
 
     fn parse(&mut self, statement: Arc<Statement>, name: Option<Vec<u8>>, output: &mut BytesMut) {
@@ -167,6 +176,8 @@ impl Attached<'_> {
         progress.in_block = (progress.in_block || effects.begins) && !effects.ends;
         progress.may_commit |= !progress.in_block;
         progress.renews_pool |= effects.renews_pool;
+        progress.renews_pool_at_end |= effects.renews_pool;
+        progress.stores_code |= effects.stores_code;
         self.server.is_tainted |= effects.taints;
         let has_state = progress.found_pin.is_some()
             || (effects.removes_state && *session.settings != session.initial);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::message::{Message, columns, error_field, server_error};
 use super::session::{Attached, Due};
-use super::settings::PIN;
+use super::settings::{PIN, StoredCode};
 use crate::failure::{Failure, Result};
 use crate::fields::text;
 
@@ -21,6 +21,17 @@ impl Attached<'_> {
         }
         match (progress.due.front(), message.tag) {
             (Some(Due::Restoration), b'E') => return Err(server_error(message.body)),
+            // The survey's row is the first with two columns.
+            (Some(Due::Restoration), b'D')
+                if message.body.starts_with(&[0, 2]) && self.server.stored_code.is_none() =>
+            {
+                let [runs_unseen, prepares] = columns(message.body)?.map(|it| it == b"t");
+                self.server.stored_code = Some(StoredCode {
+                    runs_unseen,
+                    prepares,
+                });
+                return Ok(false);
+            }
             (Some(Due::Restoration), tag) => {
                 if tag == b'Z' {
                     progress.due.pop_front();
@@ -31,6 +42,7 @@ impl Attached<'_> {
             (_, b'1' | b'3') => return self.on_completion(),
             (_, b'Z') => self.on_ready(message.body != b"I")?,
             (_, b'S') => {
+                progress.has_changed_settings = true;
                 progress.needs_inspection |= !progress.in_block && self.server.settings.is_some()
             }
             (_, b'G') => progress.is_copying = true,
@@ -56,8 +68,9 @@ impl Attached<'_> {
                 name,
             }) => {
                 // After a SET, the digest no longer tells the settings that it was parsed with.
-                let is_current =
-                    serial > self.progress.dropped_at && !self.progress.needs_inspection;
+                let is_current = serial > self.progress.dropped_at
+                    && !self.progress.needs_inspection
+                    && !self.progress.has_changed_settings;
                 if let Some(digest) = statement.digest {
                     self.server
                         .statements

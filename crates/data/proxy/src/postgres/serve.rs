@@ -3,16 +3,19 @@
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::Poll;
+use std::time::Duration;
 
+use bytes::Buf;
 use tokio::time::{sleep, timeout};
 
 use super::Connection;
 use super::login::log_in;
-use super::message::put;
+use super::message::{peek, put, put_error};
 use super::session::{Attached, Phase, Progress, Session, next_request};
 use crate::failure::{Failure, Result};
-use crate::peer::{BACKLOG_BYTES, Peer};
+use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
 use crate::pool::{Lease, Login, Standing};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Shared};
@@ -36,17 +39,39 @@ pub(super) async fn serve(
                 continue;
             }
         }
-        let mut lease = shared.borrow(client, peer, &login, last_lease).await?;
-        let is_continued = lease.previous == Some(std::mem::replace(&mut last_lease, lease.number));
+        let mut lease = match shared.borrow(client, peer, &login, last_lease).await {
+            Err(Failure::Canceled) => {
+                cancel_batch(peer, idle_max).await?;
+                continue;
+            }
+            other => other?,
+        };
+        let is_continued = lease.previous.is_none_or(|previous| previous == last_lease);
+        last_lease = lease.number;
         client.attach((lease.server.address, lease.connection().cancel_key.clone()));
         let (mut progress, connection) = (Progress::default(), lease.connection());
+        connection.expire_survey(&shared.cache);
         Attached {
             session: &mut session,
             server: &mut connection.state,
             progress: &mut progress,
         }
         .begin(is_continued, &mut connection.peer.buffers.output);
-        let phase = run(shared, peer, &mut lease, &mut session, &mut progress).await?;
+        let phase = match run(shared, peer, &mut lease, &mut session, &mut progress).await {
+            // A cancel request, or the last client's `statement_timeout`, has hit the restoration.
+            Err(failure)
+                if !progress.has_begun
+                    && failure.codes().0 == "57014"
+                    && lease.previous.is_some() =>
+            {
+                drop(lease);
+                if !client.detach() {
+                    cancel_batch(peer, idle_max).await?;
+                }
+                continue;
+            }
+            other => other?,
+        };
         if client.detach() && phase == Phase::Done && progress.is_reusable() {
             lease.connection().peer.shrink();
             lease.release();
@@ -66,6 +91,23 @@ pub(super) async fn serve(
                 }
                 return Err(failure);
             }
+        }
+    }
+}
+
+/// Fails the client's next batch, which no server has seen, as a server would.
+async fn cancel_batch(peer: &mut Peer, idle_max: Duration) -> Result<()> {
+    put_error(&mut peer.buffers.output, "ERROR", &Failure::Canceled);
+    loop {
+        let Some(message) = peek(&peer.buffers.input, MESSAGE_BYTES_MAX)? else {
+            peer.idle(idle_max).await?;
+            continue;
+        };
+        let is_last = matches!(message.tag, b'Q' | b'S' | b'F');
+        peer.buffers.input.advance(message.whole.len());
+        if is_last {
+            put(&mut peer.buffers.output, b'Z', &[b"I"]);
+            return Ok(());
         }
     }
 }
@@ -136,9 +178,7 @@ async fn run(
             is_leaving,
         )?;
         let reads_client = attached.takes_requests(is_leaving);
-        if std::mem::take(&mut progress.renews_pool) {
-            shared.renew();
-        }
+        announce_changes(shared, progress, phase);
         if matches!(phase, Phase::Done | Phase::Closed) {
             return Ok(phase);
         }
@@ -155,6 +195,19 @@ async fn run(
             () = server.falls_to(ends_at) => return Ok(phase),
             () = async { sleep(idle_max).await }, if awaits_client => return Err(Failure::IdleTimeout),
         }
+    }
+}
+
+/// Tells the other connections of statements that concern them.
+fn announce_changes(shared: &Shared<Connection>, progress: &mut Progress, phase: Phase) {
+    let has_ended = matches!(phase, Phase::Done | Phase::Pinned);
+    if std::mem::take(&mut progress.renews_pool)
+        || (has_ended && std::mem::take(&mut progress.renews_pool_at_end))
+    {
+        shared.renew();
+    }
+    if has_ended && std::mem::take(&mut progress.stores_code) {
+        shared.cache.code_changes.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -9,7 +9,7 @@ use bytes::{Buf, BytesMut};
 use lru::LruCache;
 
 use super::message::{peek, put};
-use super::settings::{APPLICATION_NAME, Settings, inspection, restoration};
+use super::settings::{APPLICATION_NAME, SURVEY, Settings, StoredCode, inspection, restoration};
 use super::statements::{Digest, Statement, Statements};
 use crate::failure::{Failure, Result};
 use crate::peer::{Buffers, MESSAGE_BYTES_MAX};
@@ -21,6 +21,8 @@ pub(super) struct ServerState {
     pub(super) settings: Option<Arc<Settings>>,
     /// Whether it may have other state of its last client.
     pub(super) is_tainted: bool,
+    /// None if it is unknown, or was surveyed too long ago.
+    pub(super) stored_code: Option<StoredCode>,
     /// With the serial of their Parse.
     pub(super) statements: LruCache<Digest, u64>,
 }
@@ -31,6 +33,7 @@ impl ServerState {
             init_query,
             settings: Some(Arc::default()),
             is_tainted: false,
+            stored_code: None,
             statements: LruCache::unbounded(),
         }
     }
@@ -108,6 +111,10 @@ pub(super) enum Phase {
 pub(super) struct Progress {
     pub(super) due: VecDeque<Due>,
     pub(super) has_begun: bool,
+    /// Whether requests wait until the restoration has succeeded.
+    pub(super) awaits_restoration: bool,
+    /// Whether the server has reported a change of a setting, be it only for the transaction.
+    pub(super) has_changed_settings: bool,
     pub(super) is_closed: bool,
     /// As of the last ReadyForQuery.
     pub(super) in_transaction: bool,
@@ -130,7 +137,10 @@ pub(super) struct Progress {
     pub(super) fixed_pin: Option<&'static str>,
     /// Whether the server may send more than `due` says.
     pub(super) is_spoiled: bool,
+    pub(super) stores_code: bool,
     pub(super) renews_pool: bool,
+    /// Connections that open before the commit would miss the change too.
+    pub(super) renews_pool_at_end: bool,
 }
 
 impl Progress {
@@ -167,19 +177,32 @@ pub(super) struct Attached<'a> {
 }
 
 impl Attached<'_> {
-    /// `is_continued` says that neither has had another lease since their last one together.
+    /// `is_continued` says that the connection is new, or that neither has had another lease since their last one together.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
-        if self.server.settings.as_ref() != Some(&self.session.settings)
-            || (self.server.is_tainted && !is_continued)
-        {
-            self.query(
-                to_server,
-                &restoration(&self.server.init_query, &self.session.settings),
-                Due::Restoration,
-            );
-            (self.server.settings, self.server.is_tainted) =
-                (Some(self.session.settings.clone()), false);
+        let (server, settings) = (&mut *self.server, &self.session.settings);
+        let may_have_state =
+            server.is_tainted || server.stored_code.is_none_or(|code| code.runs_unseen);
+        if server.settings.as_ref() == Some(settings) && (is_continued || !may_have_state) {
+            return;
         }
+        let mut script = String::new();
+        if server.stored_code.is_none_or(|code| code.prepares) {
+            script.push_str("DEALLOCATE ALL;");
+            server.statements.clear();
+        }
+        if server.stored_code.is_none() {
+            script.push_str(SURVEY);
+        }
+        script.push_str(&server.init_query);
+        // A pipelined ROLLBACK would get past a failed restoration, so one that may fail is awaited.
+        self.progress.awaits_restoration = **settings != self.session.initial
+            || !script.is_empty()
+            || server
+                .settings
+                .as_ref()
+                .is_some_and(|last| last.contains_key("statement_timeout"));
+        (server.settings, server.is_tainted) = (Some(settings.clone()), false);
+        self.query(to_server, &restoration(&script, settings), Due::Restoration);
     }
 
     fn query(&mut self, to_server: &mut BytesMut, sql: &str, due: Due) {
@@ -224,13 +247,7 @@ impl Attached<'_> {
         match progress.due.front() {
             _ if progress.is_closed => false,
             Some(Due::Inspection) => false,
-            // A pipelined ROLLBACK would get past a failed restoration, so only one that cannot matter is not awaited.
-            Some(Due::Restoration)
-                if *self.session.settings != self.session.initial
-                    || !self.server.init_query.is_empty() =>
-            {
-                false
-            }
+            Some(Due::Restoration) if progress.awaits_restoration => false,
             Some(_) => !is_leaving || progress.is_unsynced || progress.is_copying,
             None => self.phase() != Phase::Done,
         }

@@ -22,6 +22,22 @@ UNION ALL SELECT '', 'LISTEN' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_
 UNION ALL SELECT '', 'a cursor WITH HOLD' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
 UNION ALL SELECT '', 'PREPARE in SQL' WHERE EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)";
 
+/// Its row is a [`StoredCode`]. The objects of users have OIDs from 16384; languages 12 and 13 are `internal` and C.
+pub(super) const SURVEY: &str = "\
+SELECT EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE oid >= 16384) OR EXISTS (SELECT FROM pg_catalog.pg_policy) \
+  OR EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid >= 16384 AND prolang > 13 \
+    AND prorettype NOT IN ('pg_catalog.trigger'::pg_catalog.regtype, 'pg_catalog.event_trigger'::pg_catalog.regtype)), \
+  EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid >= 16384 AND prosrc ILIKE '%prepare %');";
+
+/// The stored code of a database, as far as it decides how to reset a connection.
+#[derive(Clone, Copy)]
+pub(super) struct StoredCode {
+    /// A query that names no function may run some: through a view, a policy or an operator.
+    pub(super) runs_unseen: bool,
+    /// A routine may run PREPARE.
+    pub(super) prepares: bool,
+}
+
 fn is_plain(text: &str) -> bool {
     text.bytes()
         .all(|byte| matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\')
@@ -53,7 +69,7 @@ pub(super) fn inspection(custom: &BTreeSet<String>) -> String {
 }
 
 /// If it fails, its transaction stays aborted, so the statements that are pipelined behind it fail too.
-pub(super) fn restoration(init_query: &str, settings: &Settings) -> String {
+pub(super) fn restoration(after_reset: &str, settings: &Settings) -> String {
     // The role may lack the permission for other settings, and a timeout may be too short for them.
     let mut ordered = Vec::from_iter(settings);
     ordered.sort_by_key(|(name, _)| {
@@ -73,5 +89,5 @@ pub(super) fn restoration(init_query: &str, settings: &Settings) -> String {
         }
     }));
     // The last client's default may be SERIALIZABLE, which a standby refuses.
-    format!("BEGIN ISOLATION LEVEL READ COMMITTED;{RESET}{init_query}\n;{assignments}COMMIT")
+    format!("BEGIN ISOLATION LEVEL READ COMMITTED;{RESET}{after_reset}\n;{assignments}COMMIT")
 }

@@ -28,12 +28,18 @@ pub(super) struct Statement {
     /// The query and its parameters' types, as in Parse.
     pub(super) definition: Vec<u8>,
     pub(super) effects: Effects,
+    /// Those that the digest covers.
+    pub(super) settings: Arc<Settings>,
     /// A server's older copy is not used: the client may have prepared it again because a table has changed.
     pub(super) serial: u64,
 }
 
 impl Statement {
-    pub(super) fn new(name: &[u8], definition: &[u8], settings: &Settings) -> Result<Statement> {
+    pub(super) fn new(
+        name: &[u8],
+        definition: &[u8],
+        settings: &Arc<Settings>,
+    ) -> Result<Statement> {
         let digest = (!name.is_empty()).then(|| {
             let mut context = digest::Context::new(&digest::SHA256);
             context.update(definition);
@@ -53,6 +59,7 @@ impl Statement {
             digest,
             definition: definition.to_vec(),
             effects: Effects::of(Fields(definition).string()?),
+            settings: settings.clone(),
             serial: next_serial(),
         })
     }

@@ -1,0 +1,253 @@
+"""Seeded, interleaved sessions. Each runs twice: through a proxy, and on a direct connection to a twin database.
+
+Both must give the same rows or the same error. State that stored code makes carries its session's number.
+The proxy may drop that state, so it is only checked for other sessions' numbers.
+"""
+
+import itertools
+import random
+from dataclasses import dataclass
+
+from .proxies import code_of, rows
+
+CLIENTS = 6
+CONNECTIONS = 3
+TWINS = ("pooled", "mirror")
+
+
+@dataclass(frozen=True)
+class Dialect:
+    """In a statement, `{me}` is the session's number and `{n}` is from 1 to 3. ` | ` separates consecutive statements."""
+
+    schema: list
+    routines: list
+    shared: list
+    pinning: list
+    calls: list
+    # Each gives the numbers of the sessions whose stored code left state on this connection.
+    traces: list
+
+
+POSTGRES = Dialect(
+    schema=[
+        "create table items (id serial, n int check (n < 3))",
+        "create schema other",
+        "create table other.items (id serial, n int)",
+    ],
+    routines=[
+        """create function litter(me int) returns int language plpgsql as $$ begin
+            perform set_config('litter.owner', me::text, false), pg_advisory_lock_shared(7, me);
+            execute format('create temp table if not exists litter_%s ()', me);
+            execute format('listen litter_%s', me);
+            if not exists (select from pg_prepared_statements where name = 'litter_' || me) then
+                execute format('prepare litter_%s as select', me);
+            end if;
+            return me; end $$""",
+        "create table watched (me int)",
+        "create view littering as select me, litter(me) from watched",
+        "create function on_row() returns trigger language plpgsql as 'begin perform public.litter(new.me); return new; end'",
+        "create trigger on_row before insert on watched for each row execute function on_row()",
+    ],
+    shared=[
+        "set time zone {n}",
+        "set local time zone -{n}",
+        "reset timezone",
+        "set work_mem = '{n}MB'",
+        "set search_path = other, public",
+        "set search_path to default",
+        "set application_name = 'client {me}'",
+        "set default_transaction_isolation = 'repeatable read'",
+        "set app.tenant = 'é''\\{me}'",
+        "select set_config('app.tenant', '{me}', false)",
+        "select set_config('app.tenant', 'local {me}', true)",
+        "do $$ begin set app.tenant = 'block {me}'; end $$",
+        "set work_mem = '{n}MB'; select 1 / 0",
+        "set work_mem = 'much'",
+        "set role guest",
+        "reset role",
+        "reset all",
+        "discard all",
+        "deallocate all",
+        "insert into items (n) values ({n}) returning id",
+        "begin | insert into items (n) values (1) | select lastval() | commit",
+        "select count(*) from items",
+        "savepoint s",
+        "rollback to s",
+        "selec",
+        "select n from scratch",
+        "execute own",
+        "fetch held",
+        "deallocate own",
+        "drop table scratch",
+        "close all",
+        "unlisten *",
+        "select pg_advisory_unlock_all()",
+        "select objid from pg_locks where locktype = 'advisory' and classid = 0 and pid = pg_backend_pid()",
+        "select c from pg_listening_channels() c where c like 'own%'",
+        *6
+        * [
+            "select current_user, nullif(current_setting('app.tenant', true), ''), array(select current_setting(n) from "
+            "unnest(array['timezone', 'work_mem', 'search_path', 'application_name', 'transaction_isolation']) n)"
+        ],
+    ],
+    pinning=[
+        "create temp table scratch as select {me} n",
+        "prepare own as select {me}",
+        "declare held cursor with hold for select {me}, generate_series(1, 9)",
+        "select pg_advisory_lock({me})",
+        "listen own_{me}",
+    ],
+    calls=["select litter({me})", "insert into watched values ({me})", "select * from littering where me = {me}"],
+    traces=[
+        "select nullif(current_setting('litter.owner', true), '')",
+        "select objid from pg_locks where classid = 7 and pid = pg_backend_pid()",
+        "select substr(relname, 8) from pg_class where relnamespace = pg_my_temp_schema() and relname like 'litter%'",
+        "select substr(c, 8) from pg_listening_channels() c where c like 'litter%'",
+        "select substr(name, 8) from pg_prepared_statements where name like 'litter%'",
+    ],
+)
+
+MYSQL = Dialect(
+    schema=["create table items (id serial, n tinyint)"],
+    routines=[
+        """create function litter(me int) returns int deterministic begin
+            set @litter = me, session max_sort_length = 2000 + me; return me; end""",
+        "create function littered() returns int deterministic return @litter",
+        """create procedure spill(me int) begin
+            create temporary table if not exists litter (n int); insert into litter values (me); select me; end""",
+        "create table watched (me int)",
+        "create view littering as select me, litter(me) from watched",
+        "create trigger on_row before insert on watched for each row set @litter = new.me",
+    ],
+    shared=[
+        "set time_zone = '+0{n}:00'",
+        "set time_zone = default",
+        "set session sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES'",
+        "set sql_mode = ''",
+        "set @@sql_mode = 'TRADITIONAL', @@session.div_precision_increment = {n}",
+        "/*!40101 set foreign_key_checks = 0 */",
+        "set names latin1",
+        "set names utf8mb4 collate utf8mb4_bin",
+        "set character_set_results = null",
+        "set long_query_time = {n}.5, lc_time_names = 'de_DE', default_storage_engine = InnoDB",
+        "set max_join_size = 100000{n}",
+        "set session transaction isolation level read committed",
+        "set time_zone = 'nowhere'",
+        "set nothing = 1",
+        "set auto_increment_increment = {n}",
+        "insert into items (n) values ({n})",
+        "insert into items (n) values (1), (2)",
+        "begin | insert into items (n) values (1) | select row_count() | commit",
+        "select last_insert_id({me})",
+        "begin | select cast('{me}x' as signed) | show warnings | commit",
+        "select sql_calc_found_rows id from items order by id limit 1 | select found_rows()",
+        "select count(*) from items",
+        "selec",
+        "select n from scratch",
+        "show variables where variable_name in ('tx_isolation', 'transaction_isolation')",
+        "select is_used_lock(concat(database(), {me})) = connection_id()",
+        *6
+        * [
+            "select last_insert_id(), current_role(), 1 / 3, @@time_zone, @@sql_mode, @@foreign_key_checks, @@autocommit, "
+            "@@character_set_client, @@character_set_results, @@collation_connection, @@long_query_time, "
+            "@@lc_time_names, @@max_join_size, @@sql_big_selects"
+        ],
+    ],
+    pinning=[
+        "create temporary table scratch (n int) | insert into scratch values ({me})",
+        "set @own = {me}",
+        "select @own",
+        "prepare own from 'select {me}'",
+        "execute own",
+        "select get_lock(concat(database(), {me}), 0)",
+        "set role guest",
+        "set autocommit = 0",
+    ],
+    calls=[
+        "select litter({me})",
+        "call spill({me})",
+        "insert into watched values ({me})",
+        "select * from littering where me = {me}",
+    ],
+    traces=["select littered()", "select nullif(greatest(@@max_sort_length, 2000) - 2000, 0)", "select n from litter"],
+)
+
+
+@dataclass
+class Session:
+    number: int
+    pooled: object
+    direct: object
+    in_transaction: bool = False
+    may_be_pinned: bool = False
+
+    def close(self):
+        for connection in (self.pooled, self.direct):
+            connection.close()
+
+
+class Sessions:
+    """Needs a pool of `CONNECTIONS`. One of them is always left free, so that no statement waits for another."""
+
+    def __init__(self, proxy, seed):
+        self.proxy, self.seed, self.random = proxy, seed, random.Random(seed)
+        self.dialect, self.key = proxy.pick((POSTGRES, "dbname"), (MYSQL, "database"))
+        self.numbers, self.history, self.has_routines = itertools.count(1), [], False
+        self.names = [f"{twin}_{seed}" for twin in TWINS]
+        for name in self.names:
+            proxy.direct.ask(f"create database {name}")
+        self._define(self.dialect.schema)
+
+    def _open(self):
+        ends = zip((self.proxy.database, self.proxy.direct), self.names, strict=True)
+        return Session(next(self.numbers), *(end.connect(**{self.key: name}) for end, name in ends))
+
+    def _define(self, statements):
+        session = self._open()
+        for sql in statements:
+            session.direct.execute(sql)
+            session.pooled.execute(sql)
+        session.close()
+
+    def add_routines(self):
+        self._define(self.dialect.routines)
+        self.has_routines = True
+
+    def run(self, steps):
+        sessions = [self._open() for _ in range(CLIENTS)]
+        for _ in range(steps):
+            self.random.shuffle(sessions)
+            if self.random.random() < 0.04:
+                sessions.pop().close()
+                sessions.append(self._open())
+            holders = sum(other.in_transaction or other.may_be_pinned for other in sessions[1:])
+            self._step(sessions[0], may_hold=holders < CONNECTIONS - 1)
+        for session in sessions:
+            session.close()
+
+    def _step(self, session, may_hold):
+        weights = {"shared": 60, "begin": 6 * may_hold, "end": 20 * session.in_transaction, "pinning": 4 * may_hold}
+        weights |= {"calls": 12 * self.has_routines, "traces": 20 * self.has_routines}
+        (kind,) = self.random.choices(list(weights), list(weights.values()))
+        choices = {"begin": ["begin"], "end": ["commit", "rollback"], **vars(self.dialect)}[kind]
+        session.in_transaction = kind == "begin" or (session.in_transaction and kind != "end")
+        session.may_be_pinned |= kind == "pinning"
+        for sql in self.random.choice(choices).format(me=session.number, n=self.random.randint(1, 3)).split(" | "):
+            is_prepared = self.random.random() < 0.5 and ";" not in sql and not sql.startswith(("execute", "fetch"))
+            more = self.proxy.pick({"prepare": is_prepared}, {})
+            pooled, direct = (self._outcome(end, sql, more) for end in (session.pooled, session.direct))
+            self.history.append(f"{session.number}: {sql[:90]} {more} -> {pooled}")
+            if kind == "traces" and isinstance(pooled, list):
+                assert {int(owner) for (owner,) in pooled if owner} <= {session.number}, self._story()
+            elif kind != "traces":
+                assert pooled == direct, self._story()
+
+    def _outcome(self, connection, sql, more):
+        try:
+            return rows(connection, sql, **more)
+        except self.proxy.direct.ERRORS as error:
+            assert not connection.closed, self._story()
+            return code_of(error)
+
+    def _story(self):
+        return "\n".join([f"QUORATE_SEED={self.seed}", *self.history[-30:]])

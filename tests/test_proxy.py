@@ -1,0 +1,340 @@
+"""A DB proxy in front of one instance: logins, the pool, and the state of sessions."""
+
+import contextlib
+import os
+import random
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+import pymysql
+import pytest
+from harness.access import User, allow, arn, policy
+from harness.aws import MASTER, PASSWORD, client
+from harness.matrix import ENGINES, open_site
+from harness.poll import until
+from harness.proxies import Proxy, code_of, credentials, pool_of, rows, value
+from harness.proxy_sessions import CONNECTIONS, Sessions
+from harness.watch import Watch
+from pymysql.constants import COMMAND
+
+pytestmark = [pytest.mark.rotates(3, "runs on four engines"), pytest.mark.takes_turns("site")]
+
+SERIES = ("postgres-15", "postgres-18", "mariadb-10.11", "mysql-8.4")
+SEED = int(os.environ.get("QUORATE_SEED", "1"))
+STEPS = int(os.environ.get("QUORATE_STEPS", "1000"))
+
+
+@pytest.fixture(scope="module", params=[engine for engine in ENGINES if str(engine) in SERIES], ids=str)
+def site(request, make_region):
+    site = open_site(make_region, request.param, scaling_minute_s=1)
+    site.rds.ask_create("shop", Engine=site.engine.name, EngineVersion=site.version)
+    site.shop = site.database("shop")
+    site.shop.ask("create role guest")
+    site.shop.ask(f"grant guest to {MASTER}")
+    yield site
+    site.region.stop()
+
+
+@pytest.fixture
+def make(site):
+    made = []
+
+    def make(connections=1, pool=None, **more):
+        pool = pool_of(site.shop, connections) | {"ConnectionBorrowTimeout": 25} | (pool or {})
+        made.append(Proxy(f"proxy-{os.urandom(4).hex()}", site.shop, pool=pool, **more))
+        return made[-1]
+
+    yield make
+    for proxy in made:
+        proxy.delete()
+
+
+@pytest.fixture
+def proxy(make):
+    """It has one connection."""
+    return make()
+
+
+def without_tls(proxy):
+    return proxy.pick({"sslmode": "disable"}, {"ssl_disabled": True, "ssl_ca": None, "ssl_verify_identity": None})
+
+
+def wait_refused(proxy):
+    until(lambda: proxy.health()[0].get("Reason") == "AUTH_FAILURE", 60, "the target reports the failed login")
+
+
+def raw_mysql(proxy, **more):
+    return pymysql.connect(**proxy.database.parameters, autocommit=True, **more)
+
+
+@pytest.mark.always("README: RDS Proxy", only="mariadb-10.11")
+def test_only_the_users_of_its_secrets_log_in(proxy):
+    proxy.wait_available()
+    assert proxy.database.one("select 1") == proxy.database.one("select 1", **without_tls(proxy)) == 1
+    with proxy.fails("password that was provided for the role app is wrong"):
+        proxy.database.connect(password="wrong")
+    with proxy.fails("no credentials for the role other"):
+        proxy.database.connect(user="other")
+    with proxy.fails("absent"):
+        proxy.database.connect(**{proxy.pick("dbname", "database"): "absent"})
+
+
+def test_older_passwords_work_and_tls_can_be_required(site, make):
+    kind = "POSTGRES_MD5" if site.is_postgres else "MYSQL_NATIVE_PASSWORD"
+    proxy = make(auth={"ClientPasswordAuthType": kind}, RequireTLS=True)
+    assert proxy.database.one("select 1", **proxy.pick({"require_auth": "md5"}, {})) == 1
+    with proxy.fails("is wrong"):
+        proxy.database.connect(password="wrong")
+    with proxy.fails("requires TLS"):
+        proxy.database.connect(**without_tls(proxy))
+
+
+def test_a_token_needs_the_permission_for_this_proxy(site, make):
+    proxy = make(auth={"IAMAuth": "REQUIRED"})
+
+    def token(resource, port=proxy.database.port):
+        user = User(site.region, allow("rds-db:connect", arn("rds-db", f"dbuser:{resource}/{MASTER}")))
+        return user.api("rds").generate_db_auth_token(proxy.database.host, port, MASTER)
+
+    own = proxy.described["DBProxyArn"].rpartition(":")[2]
+    assert proxy.database.one("select 1", password=token(own)) == 1
+    for wrong in (PASSWORD, token("prx-other"), token(own, port=1)):
+        with proxy.fails("IAM authentication failed"):
+            proxy.database.connect(password=wrong)
+    with proxy.fails("requires TLS"):
+        proxy.database.connect(password=token(own), **without_tls(proxy))
+
+
+def test_its_role_needs_the_permission_to_read_the_secret(site, make):
+    iam = client(site.region, "iam")
+    trust = policy(allow("sts:AssumeRole", None, Principal={"Service": "rds.amazonaws.com"}))
+    proxy = make(RoleArn=iam.create_role(RoleName="reader", AssumeRolePolicyDocument=trust)["Role"]["Arn"])
+    wait_refused(proxy)
+    with proxy.fails("no credentials"):
+        proxy.database.connect()
+    may_read = policy(allow("secretsmanager:GetSecretValue", proxy.secret))
+    iam.put_role_policy(RoleName="reader", PolicyName="own", PolicyDocument=may_read)
+    assert proxy.database.one("select 1") == 1
+    proxy.wait_available()
+
+
+def test_a_rotated_password_is_taken_up(proxy):
+    def store(password):
+        proxy.secrets.put_secret_value(SecretId=proxy.secret, SecretString=credentials("clerk", password))
+
+    clerk, has = {"user": "clerk", **proxy.pick({}, {"database": None})}, proxy.pick("password", "identified by")
+    proxy.direct.ask(f"create user clerk {has} 'first-password'")
+    store("first-password")
+    with proxy.database.connect(**clerk, password="first-password") as early:
+        store("second-password")
+        wait_refused(proxy)
+        proxy.direct.ask(f"alter user clerk {has} 'second-password'")
+        assert value(early, "select 1") == proxy.database.one("select 1", **clerk, password="second-password") == 1
+    with proxy.fails("is wrong"):
+        proxy.database.connect(**clerk, password="first-password")
+
+
+@pytest.mark.always("README: no client sees another's state", only="mariadb-10.11")
+def test_generated_sessions_behave_as_on_direct_connections(make):
+    sessions = Sessions(make(CONNECTIONS), SEED)
+    sessions.run(STEPS)
+    sessions.add_routines()
+    sessions.run(STEPS)
+
+
+def test_state_from_behind_a_view_reaches_no_other_client(proxy):
+    body = proxy.pick(
+        "language sql as $$ select set_config('work_mem', '777', false); select 1 $$",
+        "deterministic begin set max_sort_length = 777; return 1; end",
+    )
+    with proxy.database.connect() as one, proxy.database.connect() as other:
+        read = proxy.pick("show work_mem", "select @@max_sort_length")
+        assert value(one, read) == (usual := value(other, read))
+        proxy.database.ask(f"create function hidden() returns int {body}")
+        proxy.database.ask("create view plain as select hidden()")
+        for _ in range(3):
+            one.execute("select * from plain")
+            assert value(other, read) == usual
+
+
+def test_the_role_that_a_procedure_sets_reaches_no_other_client(proxy):
+    body = proxy.pick("language sql as 'set role guest'", "sql security invoker set role guest")
+    proxy.direct.ask(f"create procedure become() {body}")
+    read = proxy.pick("select current_user", "select current_role()")
+    with proxy.database.connect() as one:
+        one.execute("call become()")
+        assert proxy.database.one(read) == proxy.direct.one(read)
+
+
+def test_a_short_timeout_fails_no_other_client(site, proxy):
+    limit = {"postgres": "statement_timeout = 1", "mysql": "max_execution_time = 1"}
+    with proxy.database.connect() as other:
+        for _ in range(30):
+            with contextlib.suppress(*proxy.direct.ERRORS):
+                proxy.database.ask(f"set {limit.get(site.engine.name, 'max_statement_time = 0.00001')}")
+            assert value(other, "select 1") == 1
+
+
+def check_statements_of_postgres(proxy):
+    noon = "select extract(epoch from timestamptz '1970-01-01 12:00') / 3600"
+    with proxy.database.connect() as one, proxy.database.connect() as other:
+        assert rows(one, noon, prepare=True) == rows(other, noon, prepare=True) == [(12,)]
+        for change in (["begin", "set local time zone 2"], ["set time zone 3"]):
+            proxy.database.ask("deallocate all")
+            for sql in change:
+                one.execute(sql)
+            one.execute(noon, prepare=True)
+            one.execute("commit")
+            assert rows(other, noon, prepare=True) == [(12,)]
+        one.prepared_max = 700
+        for number in 2 * [*range(600)]:
+            assert rows(one, f"select {number}", prepare=True) == [(number,)]
+
+
+def check_statements_of_mysql(proxy):
+    def execute(connection, statement):
+        connection._execute_command(COMMAND.COM_STMT_EXECUTE, struct.pack("<IBI", statement, 0, 1))
+        assert connection._read_ok_packet().affected_rows == 1
+
+    for sql in ("database elsewhere", "table bound (n int)", "table elsewhere.bound (n int)"):
+        proxy.direct.ask(f"create {sql}")
+    with raw_mysql(proxy) as one:
+        one._execute_command(COMMAND.COM_STMT_PREPARE, "insert into bound values (1)")
+        _, statement = one._read_packet().read_struct("<BI")
+        # MariaDB's drivers name the newest statement by -1.
+        for name in (0xFFFF_FFFF, statement):
+            execute(one, name)
+            proxy.database.ask("do 1")
+        one.select_db("elsewhere")
+        execute(one, statement)
+    assert proxy.direct.one("select count(*) from shop.bound") == 3
+
+
+def test_prepared_statements_keep_their_meaning(proxy):
+    proxy.pick(check_statements_of_postgres, check_statements_of_mysql)(proxy)
+
+
+def test_a_pin_is_logged_and_counted_and_others_time_out(site, make):
+    proxy = make(pool={"ConnectionBorrowTimeout": 1})
+    watch = Watch(site.region, "AWS/RDS", ProxyName=proxy.name)
+    with proxy.database.connect() as pinned, proxy.database.connect() as other:
+        pinned.execute("create temporary table scratch (n int)")
+        watch.reaches("ClientConnections", 2)
+        for name in ("DatabaseConnections", "DatabaseConnectionsCurrentlySessionPinned", "MaxDatabaseConnectionsAllowed"):
+            watch.reaches(name, 1)
+        watch.reaches("DatabaseConnectionsBorrowLatency", 0, 1e8)
+        (line,) = [line for line in site.region.log.read_text().splitlines() if proxy.name in line and "pinned" in line]
+        assert "temporary" in line
+        with proxy.fails("Timed-out waiting") as raised:
+            other.execute("select 1")
+        assert code_of(raised.value) == proxy.pick("08000", 9501)
+    proxy.database.serves()
+
+
+def test_the_init_query_begins_each_session(site, make):
+    name = "geqo_threshold" if site.is_postgres else "div_precision_increment"
+    proxy = make(pool={"InitQuery": f"set {name} = 6; set {name} = 7"})
+    with proxy.database.connect() as one, proxy.database.connect() as other:
+        one.execute(f"set {name} = 8")
+        read = proxy.pick(f"show {name}", f"select @@{name}")
+        assert [int(value(connection, read)) for connection in (other, one, other)] == [7, 8, 7]
+
+
+def test_a_cancel_ends_one_statement_whether_it_runs_or_waits(proxy):
+    connect = proxy.database.connect
+    with connect() as runner, connect() as waiter, connect() as killer, ThreadPoolExecutor() as threads:
+
+        def cancel(victim, statement):
+            if proxy.is_mysql:
+                killer.execute(f"kill query {victim._inner.thread_id()}")
+            else:
+                victim.cancel_safe()
+            return statement.done()
+
+        running = proxy.start_slow(threads, runner)
+        waiting = threads.submit(waiter.execute, "select 1")
+        until(lambda: cancel(waiter, waiting), 20, "the wait ends")
+        assert not running.done()
+        cancel(runner, running)
+        assert code_of(running.exception()) == code_of(waiting.exception()) == proxy.pick("57014", 1317)
+        assert value(runner, "select 1") == value(waiter, "select 1") == 1
+
+
+def copy_in(proxy, data, is_cut_off=False):
+    with contextlib.closing(proxy.database.connect()) as connection:
+        if is_cut_off:
+            connection.pgconn.exec_(b"copy loaded from stdin")
+            connection.pgconn.put_copy_data(data)
+            return
+        with pytest.raises(psycopg.DataError), connection.cursor().copy("copy loaded from stdin") as copy:
+            copy.write(b"wrong\n" + data)
+        with connection.cursor().copy("copy loaded from stdin") as copy:
+            copy.write(data)
+        with connection.cursor().copy("copy (select n from loaded order by n) to stdout") as copy:
+            assert b"".join(copy) == data
+
+
+def load_data(proxy, data, is_cut_off=False):
+    connection = raw_mysql(proxy, local_infile=True)
+    connection._execute_command(COMMAND.COM_QUERY, "load data local infile 'file' into table loaded")
+    assert connection._read_packet().is_load_local_packet()
+    connection.write_packet(data)
+    if not is_cut_off:
+        connection.write_packet(b"")
+        connection._read_ok_packet()
+    connection._force_close()
+
+
+def test_a_bulk_load_arrives_whole_or_not_at_all(proxy):
+    proxy.direct.ask("create table loaded (n int)")
+    load, data = proxy.pick(copy_in, load_data), "".join(f"{n}\n" for n in range(30_000)).encode()
+    load(proxy, data, is_cut_off=True)
+    load(proxy, data)
+    assert proxy.database.one("select count(*) from loaded") == 30_000
+
+
+def test_large_messages_pass_both_ways(proxy):
+    allowed = proxy.direct.one(proxy.pick("select 1 << 30", "select @@max_allowed_packet"))
+    text = os.urandom(min(17 << 20, allowed - 100) // 2).hex()
+    assert hash(proxy.database.one("select %s as text", text)) == hash(text)
+
+
+def test_a_batch_of_statements_stops_at_its_error(proxy):
+    proxy.direct.ask("create table batch (n int primary key)")
+    numbers = [*range(2_000), 0, 2_000]
+    if proxy.is_mysql:
+        with raw_mysql(proxy, client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as connection:
+            with proxy.fails("Duplicate"), connection.cursor() as cursor:
+                cursor.execute("begin;" + ";".join(f"insert into batch values ({n})" for n in numbers))
+            connection.commit()
+    else:
+        with proxy.database.connect() as connection:
+            with proxy.fails("duplicate"):
+                connection.cursor().executemany("insert into batch values (%s)", zip(numbers))
+            connection.cursor().executemany("insert into batch values (%s)", zip(numbers[:-2]))
+    assert proxy.database.one("select count(*) from batch") == 2_000
+
+
+def test_rubbish_ends_only_its_own_connection(site, proxy):
+    draw = random.Random(SEED)
+
+    def send(raw, rubbish):
+        with raw, contextlib.suppress(ConnectionError):
+            raw.settimeout(30)
+            raw.sendall(rubbish)
+            raw.shutdown(socket.SHUT_WR)
+            while raw.recv(4_096):
+                pass
+
+    with proxy.database.connect() as bystander:
+        for tag in proxy.pick(b"QPBDCEFdcfp?", range(0, 33)):
+            body = draw.randbytes(draw.choice([0, 3, 40]))
+            head = proxy.pick(struct.pack(">BI", tag, len(body) + 4), struct.pack("<IB", len(body) + 1, tag))
+            for rubbish in (body, head + body):
+                send(socket.create_connection((proxy.database.host, proxy.database.port)), rubbish)
+            with contextlib.closing(proxy.database.connect(**without_tls(proxy))) as user:
+                send(socket.socket(fileno=os.dup((user._inner._sock if proxy.is_mysql else user).fileno())), head + body)
+            assert value(bystander, "select 1") == 1
+    assert "panicked" not in site.region.log.read_text()

@@ -1,0 +1,58 @@
+"""DB proxies in regions of their own: with a cluster that pauses, and with several gateways."""
+
+import contextlib
+
+import pytest
+from harness import faults
+from harness.aurora import Clusters
+from harness.aws import Rds
+from harness.database import Database
+from harness.host_region import HOSTS, needs_hosts, three_hosts
+from harness.ledger import Ledger
+from harness.mysql import MysqlClusters
+from harness.page import CLIENT, NODES
+from harness.poll import until
+from harness.proxies import Proxy, value
+
+pytestmark = pytest.mark.rotates(3, "sets up regions of its own")
+
+
+@pytest.mark.takes_turns("kind")
+@pytest.mark.parametrize("kind", [Clusters, MysqlClusters], ids=lambda kind: kind.NAME)
+def test_a_cluster_pauses_under_an_idle_client_and_wakes_for_it(make_region, kind):
+    region = make_region(scaling_minute_s=1)
+    region.start()
+    clusters = kind(region)
+    clusters.create("shop", members=0, ServerlessV2ScalingConfiguration={"MinCapacity": 0, "MaxCapacity": 2})
+    clusters.add("shop", "shop-1", DBInstanceClass="db.serverless")
+    with Proxy("front", clusters.database("shop"), "shop").database.connect(connect_timeout=60) as idle:
+        idle.execute("create table marks as select 7 as n")
+        until(lambda: not region.mounts(), 120, "the cluster is paused")
+        assert value(idle, "select n from marks") == 7
+
+
+@needs_hosts
+def test_the_clients_of_all_gateways_live_through_both_kinds_of_failover():
+    with three_hosts() as region, contextlib.ExitStack() as stack:
+        rds = Rds(region.create())
+        proxy = Proxy("front", Database(region, rds.create("shop", MultiAZ=True))).wait_available()
+        _, standby = faults.wait_in_sync(region, "shop")
+        ledgers, idle = {}, {}
+        for number, host in enumerate((CLIENT, *HOSTS)):
+            database = proxy.at(f"{host}:{proxy.database.port}")
+            database.serves()
+            idle[host] = stack.enter_context(database.connect())
+            ledgers[host] = stack.enter_context(Ledger(database, writers=1, table=f"ledger_{number}", pause=0.02))
+        rds.api.reboot_db_instance(DBInstanceIdentifier="shop", ForceFailover=True)
+        faults.wait_primary(region, "shop", standby)
+        faults.wait_in_sync(region, "shop")
+        for ledger in ledgers.values():
+            ledger.wait_for_more()
+            assert not ledger.errors()
+        ledgers.pop(NODES[standby]).check()
+        region.kill(NODES[standby])
+        for host, ledger in ledgers.items():
+            ledger.wait_for_more()
+            ledger.check()
+            assert all("outcome is unknown" in error for error in ledger.errors())
+            assert value(idle[host], "select 1") == 1
