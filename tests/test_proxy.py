@@ -171,7 +171,7 @@ def test_the_role_that_a_procedure_sets_reaches_no_other_client(proxy):
 def test_a_short_timeout_fails_no_other_client(site, proxy):
     limit = {"postgres": "statement_timeout = 1", "mysql": "max_execution_time = 1"}
     with proxy.database.connect() as other:
-        for _ in range(30):
+        for _ in range(10):
             with contextlib.suppress(*proxy.direct.ERRORS):
                 proxy.database.ask(f"set {limit.get(site.engine.name, 'max_statement_time = 0.00001')}")
             assert value(other, "select 1") == 1

@@ -209,12 +209,17 @@ def test_a_failover_ends_a_long_transaction_and_a_pinned_session(target, proxy):
     assert proxy.database.one("select count(*) from marks where n = 1") == 0
 
 
-def test_a_reader_endpoint_never_leads_to_the_writer(target, proxy, readers):
+def test_a_reader_endpoint_never_leads_to_the_writer_and_outlasts_reboots(target, proxy, readers):
     with proxy.fails("(?i)read.only"):
         readers.ask("insert into marks values (2)")
     if target.cluster:
         proxy.database.ask("insert into marks values (2)")
         readers.wait("select count(*) from marks where n = 2", 1)
+        with repeating(readers, "begin", "select 1", "commit"):
+            for reader in target.clusters.readers("shop"):
+                target.api.reboot_db_instance(DBInstanceIdentifier=reader)
+                target.clusters.wait_instance(reader)
+                target.settle()
 
 
 @pytest.mark.always("README: nothing is sent twice", only="postgres")

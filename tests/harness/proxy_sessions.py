@@ -31,6 +31,7 @@ class Dialect:
 POSTGRES = Dialect(
     schema=[
         "create table items (id serial, n int check (n < 3))",
+        "grant all on items, items_id_seq to guest",
         "create schema other",
         "create table other.items (id serial, n int)",
     ],
@@ -227,11 +228,12 @@ class Sessions:
 
     def _step(self, session, may_hold):
         weights = {"shared": 60, "begin": 6 * may_hold, "end": 20 * session.in_transaction, "pinning": 4 * may_hold}
-        weights |= {"calls": 12 * self.has_routines, "traces": 20 * self.has_routines}
+        weights |= {"calls": 12 * self.has_routines * may_hold, "traces": 20 * self.has_routines}
         (kind,) = self.random.choices(list(weights), list(weights.values()))
         choices = {"begin": ["begin"], "end": ["commit", "rollback"], **vars(self.dialect)}[kind]
         session.in_transaction = kind == "begin" or (session.in_transaction and kind != "end")
-        session.may_be_pinned |= kind == "pinning"
+        # PostgreSQL lists the objects of stored code too, so they pin if the proxy asks.
+        session.may_be_pinned |= kind == "pinning" or (kind == "calls" and not self.proxy.is_mysql)
         for sql in self.random.choice(choices).format(me=session.number, n=self.random.randint(1, 3)).split(" | "):
             is_prepared = self.random.random() < 0.5 and ";" not in sql and not sql.startswith(("execute", "fetch"))
             more = self.proxy.pick({"prepare": is_prepared}, {})

@@ -22,6 +22,7 @@ pub(crate) const LOGIN_BYTES_MAX: usize = 64 << 10;
 /// With so much unsent output, the other side is not read.
 pub(crate) const BACKLOG_BYTES: usize = 64 << 10;
 const READ_BYTES_MIN: usize = 2 << 10;
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 
 /// Mebibytes of large messages that all connections of a process may buffer together.
@@ -65,7 +66,7 @@ impl Peer {
     }
 
     pub(crate) async fn connect(address: SocketAddr) -> io::Result<Peer> {
-        let stream = TcpStream::connect(address).await?;
+        let stream = timeout(CONNECT_WITHIN, TcpStream::connect(address)).await??;
         stream.set_nodelay(true)?;
         // A gateway may lose its link to a server that the catalog still lists.
         let keepalive = socket2::TcpKeepalive::new()

@@ -204,6 +204,9 @@ impl<S: Server> Shared<S> {
             Err(failure) => failure,
         };
         tracing::debug!(%address, %failure, "a database connection could not be opened");
+        if failure.is_server_away() {
+            lease.found_down();
+        }
         if failure.is_refused_login()
             && first_refusal.get_or_insert_with(Instant::now).elapsed() < ROTATION_WITHIN
         {

@@ -137,7 +137,11 @@ impl Session<'_> {
             held.lease.set_pin(held.pin);
             let (is_busy, mut server) = (held.is_busy(), held.lease.server.clone());
             let is_free = !is_busy && held.pin.is_none();
-            if is_free && !held.has_warnings && self.shared.pool(self.client.role).has_waiters() {
+            let (pool, yields) = (
+                self.shared.pool(self.client.role),
+                is_free && !held.has_warnings,
+            );
+            if yields && pool.has_waiters() {
                 self.release().await;
                 continue;
             }
@@ -146,6 +150,7 @@ impl Session<'_> {
                 _ = held.lease.connection().peer.fill() => self.lose(),
                 () = server.falls_to(if is_busy { Standing::Gone } else { Standing::Draining }), if !is_free => self.lose(),
                 read = self.peer.idle(idle_max) => read?,
+                () = pool.wanted.notified(), if yields => {}
                 () = sleep(LINGER), if is_free => self.release().await,
             }
         }

@@ -101,10 +101,19 @@ impl<C: Pooled> Lease<C> {
     pub(crate) fn connected(&mut self, connection: C) {
         let mut state = self.pool.state();
         state.connecting -= 1;
+        state.failed.remove(&self.server.address);
         state.server_max = connection.connections_max();
         drop(state);
         self.connection = Some(Box::new(connection));
         self.pool.dispatch();
+    }
+
+    /// Notes that its server accepts no connection.
+    pub(crate) fn found_down(&self) {
+        self.pool
+            .state()
+            .failed
+            .insert(self.server.address, Instant::now());
     }
 
     pub(crate) fn connection(&mut self) -> &mut C {

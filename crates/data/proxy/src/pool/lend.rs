@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use super::lease::Lease;
 use super::state::{Grant, Login, Pooled, State, Usage, Waiter};
@@ -17,6 +17,8 @@ pub(crate) struct Pool<C: Pooled> {
     state: Mutex<PoolState<C>>,
     /// Changed only under the lock of `state`.
     pub(crate) route: watch::Sender<Route>,
+    /// Wakes the sessions that keep a connection which they could give back.
+    pub(crate) wanted: Notify,
 }
 
 impl<C: Pooled> Pool<C> {
@@ -24,6 +26,7 @@ impl<C: Pooled> Pool<C> {
         Arc::new(Pool {
             state: Mutex::new(State::new()),
             route: watch::Sender::default(),
+            wanted: Notify::new(),
         })
     }
 
@@ -80,6 +83,7 @@ impl<C: Pooled> Pool<C> {
                 reply,
             });
             self.dispatch();
+            self.wanted.notify_waiters();
             if let Ok(lease) = granted.await {
                 return Ok(lease);
             }

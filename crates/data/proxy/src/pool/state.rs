@@ -13,6 +13,8 @@ const CONNECTING_MAX: usize = 4;
 const OVERTAKE_WITHIN: Duration = Duration::from_millis(100);
 /// Idle connections above the configured share are closed after this time.
 const SURPLUS_TTL: Duration = Duration::from_secs(10);
+/// After a failed login, new connections go to other servers for so long.
+const AVOID_FOR: Duration = Duration::from_secs(5);
 /// Left to the server's administration, whatever the share.
 const RESERVED_CONNECTIONS: usize = 10;
 
@@ -78,6 +80,8 @@ pub(super) struct State<C, R> {
     /// Leases by server, with those that are connecting.
     pub(super) lent: BTreeMap<SocketAddr, usize>,
     pub(super) connecting: usize,
+    /// Servers that were down, and when. A route may list a dead reader for long.
+    pub(super) failed: BTreeMap<SocketAddr, Instant>,
     pub(super) server_max: usize,
     pub(super) share: f64,
     /// Connections that were lent up to this lease are not used again.
@@ -92,6 +96,7 @@ impl<C: Pooled, R> State<C, R> {
             waiters: VecDeque::new(),
             lent: BTreeMap::new(),
             connecting: 0,
+            failed: BTreeMap::new(),
             server_max: 0,
             share: 1.0,
             stale_up_to: 0,
@@ -148,7 +153,7 @@ impl<C: Pooled, R> State<C, R> {
         let mut server = targets
             .iter()
             .copied()
-            .min_by_key(|server| self.open_to(*server))
+            .min_by_key(|server| (self.failed.get(server), self.open_to(*server)))
             .filter(|_| may_connect)?;
         if self.open_to(server) >= self.limit() {
             server = self.idle.first()?.server;
@@ -159,6 +164,7 @@ impl<C: Pooled, R> State<C, R> {
 
     /// Closes the idle connections that are dead, old or too many.
     pub(super) fn expire(&mut self, config: &Config, now: Instant) {
+        self.failed.retain(|_, at| now - *at < AVOID_FOR);
         let allowed = (self.server_max as f64 * config.idle_share) as usize;
         let mut surplus = self.idle.len().saturating_sub(allowed);
         self.idle.retain_mut(|idle| {

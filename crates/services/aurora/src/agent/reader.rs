@@ -14,6 +14,7 @@ use quorate_control::Progress;
 use quorate_rds::agent::{StepError, disk_of};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
+use quorate_rds::proxies::Interruption;
 
 use crate::agent::engine::{Part, Server, Stop};
 use crate::agent::look::Look;
@@ -86,8 +87,8 @@ impl Member {
         let Some(writer) = writer else {
             return Ok(Progress::Waiting);
         };
-        if following.paused && self.leaves_as_outgrown(look, &server).await? {
-            return Ok(Progress::Done);
+        if following.paused && server.cluster.is_outgrown(self, look).await? {
+            return self.drain_as_outgrown(look, &server).await;
         }
         if self.is_overlay_full()
             && !self.can_have_successor(look, &server).await?
@@ -102,6 +103,22 @@ impl Member {
         self.silent_since = None;
         self.keep_moving(look, &server, writer)?;
         self.keep_reading(look, &server).await
+    }
+
+    /// Lets the transactions of proxies finish before `leaves_as_outgrown`.
+    async fn drain_as_outgrown(
+        &mut self,
+        look: &Look,
+        server: &Server,
+    ) -> Result<Progress, StepError> {
+        let restart =
+            Interruption::of_reader(look.cluster(), look.member(), &self.host.base.config.node);
+        if !restart.request(&self.host.base.catalog).await? {
+            return Ok(Progress::Waiting);
+        }
+        self.leaves_as_outgrown(look, server).await?;
+        restart.finish(&self.host.base.catalog).await?;
+        Ok(Progress::Done)
     }
 
     /// An engine that applies nothing, as whom it follows was given more of something than it has, starts again with as much.

@@ -96,6 +96,12 @@ impl Driven for Member {
             // Something else has become of the data that it was for.
             self.upgrading = None;
         }
+        // No commit waits for the second standby, so its readers may finish.
+        let stops_reader = matches!(step, MemberStep::Realign(_))
+            && look.instance().topology.second.as_ref() == Some(&self.host.config.node);
+        if stops_reader && self.awaits_proxies(&look).await? {
+            return Ok(Progress::Waiting);
+        }
         let work = work_of(&step, &facts).filter(|_| !self.starts.rests(&look));
         let is_admitted = self.host.turns.admits(&mut turn, work);
         self.turn = turn;
@@ -109,7 +115,11 @@ impl Driven for Member {
             tracing::info!(instance = %look.id(), ?step, epoch = %facts.own.epoch, "member");
         }
         self.last_step = Some(step.clone());
-        match self.perform(&look, &facts, step).await? {
+        let progress = self.perform(&look, &facts, step).await?;
+        if stops_reader {
+            self.release_proxies(&look).await?;
+        }
+        match progress {
             Progress::Steady => Ok(self.pace(&look, &facts)),
             progress => Ok(progress),
         }

@@ -8,6 +8,7 @@ use crate::agent::member::Member;
 use crate::decide::member::MemberFacts;
 use crate::decide::renewal::{RenewalStep, decide_standby_renewal};
 use crate::model::{EngineState, Order};
+use crate::proxies::Interruption;
 
 impl Member {
     /// One round: follow the right upstream, with the right parameters, and say how far behind.
@@ -16,8 +17,11 @@ impl Member {
         look: &Look,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        if self.restart_reader(look).await? || self.renew_standby(look, facts).await? {
-            return Ok(Progress::Done);
+        if let Some(progress) = self.restart_reader(look).await? {
+            return Ok(progress);
+        }
+        if let Some(progress) = self.renew_standby(look, facts).await? {
+            return Ok(progress);
         }
         match self.engine.as_ref().map(|engine| engine.server.clone()) {
             Some(server) => server.follow_round(self, look, facts).await,
@@ -25,25 +29,52 @@ impl Member {
         }
     }
 
-    /// Has a standby take a new class or minor version. True when something was done.
-    async fn renew_standby(&mut self, look: &Look, facts: &MemberFacts) -> Result<bool, StepError> {
+    /// Whether proxies still have transactions on this reader of a Multi-AZ DB cluster. Asks them to finish.
+    pub(crate) async fn awaits_proxies(&mut self, look: &Look) -> Result<bool, StepError> {
+        let Some(restart) = Interruption::reader(look.instance(), &self.host.config.node)
+            .filter(|_| self.engine.is_some())
+        else {
+            return Ok(false);
+        };
+        self.inputs.push(Interruption::inputs());
+        Ok(!restart.request(&self.host.catalog).await?)
+    }
+
+    /// Lets proxies use this reader again, once it accepts connections.
+    pub(crate) async fn release_proxies(&self, look: &Look) -> Result<(), StepError> {
+        if let Some(restart) = Interruption::reader(look.instance(), &self.host.config.node) {
+            restart.finish(&self.host.catalog).await?;
+        }
+        Ok(())
+    }
+
+    /// Has a standby take a new class or minor version. None if there is nothing to do.
+    async fn renew_standby(
+        &mut self,
+        look: &Look,
+        facts: &MemberFacts,
+    ) -> Result<Option<Progress>, StepError> {
         let instance = look.instance();
         let Some(engine) = self
             .engine
             .as_ref()
             .filter(|_| !facts.is_replica && facts.upstream.is_some())
         else {
-            return Ok(false);
+            return Ok(None);
         };
         let settings = &instance.settings;
         let is_outdated =
             engine.class != settings.class || engine.version.is_outdated(&settings.engine_version);
         let (order, node) = (instance.order.as_ref(), &self.host.config.node);
         match decide_standby_renewal(&instance.topology, order, node, is_outdated) {
-            RenewalStep::Keep => return Ok(false),
+            RenewalStep::Keep => return Ok(None),
             RenewalStep::Restart => {
+                if self.awaits_proxies(look).await? {
+                    return Ok(Some(Progress::Waiting));
+                }
                 self.tell_state(EngineState::Starting, facts, None);
                 self.restart(None).await?;
+                self.release_proxies(look).await?;
             }
             RenewalStep::HandOver => {
                 look.change(&self.host, None, |now| {
@@ -54,15 +85,18 @@ impl Member {
                 .await?;
             }
         }
-        Ok(true)
+        Ok(Some(Progress::Done))
     }
 
     /// Restarts a reader of a Multi-AZ DB cluster when a user has ordered it.
-    async fn restart_reader(&mut self, look: &Look) -> Result<bool, StepError> {
+    async fn restart_reader(&mut self, look: &Look) -> Result<Option<Progress>, StepError> {
         let zone = Some(self.host.config.node.zone());
         let form = look.instance().cluster.as_ref();
         if form.is_none_or(|form| form.restart != zone) {
-            return Ok(false);
+            return Ok(None);
+        }
+        if self.awaits_proxies(look).await? {
+            return Ok(Some(Progress::Waiting));
         }
         look.change(&self.host, None, |instance| {
             if let Some(form) = &mut instance.cluster {
@@ -71,7 +105,8 @@ impl Member {
         })
         .await?;
         self.restart(None).await?;
-        Ok(true)
+        self.release_proxies(look).await?;
+        Ok(Some(Progress::Done))
     }
 
     /// Opens a read replica's endpoint; restarts its engine on order.

@@ -3,6 +3,7 @@
 use quorate_base::Epoch;
 use quorate_control::{CatalogError, Stored, View};
 
+use super::drain::reader_id;
 use crate::clusters::model::Cluster;
 use crate::clusters::records::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
 use crate::model::{Desired, Instance, Order, id_of_cluster, name_told};
@@ -22,7 +23,7 @@ pub struct Database {
     pub pauses: bool,
     /// Its DB instances.
     pub members: Vec<DatabaseMember>,
-    /// The resource ids of those that are to reboot.
+    /// The ids of those whose drains hold: they are to reboot, or end their drains themselves.
     pub rebooting: Vec<String>,
 }
 
@@ -84,6 +85,12 @@ impl Database {
                 .collect(),
             None => vec![member(&id, true)],
         };
+        let readers = record
+            .topology
+            .followers()
+            .map(|node| reader_id(&record.resource_id, node));
+        let primary = (record.order == Some(Order::Reboot)).then(|| record.resource_id.clone());
+        let rebooting = readers.chain(primary).collect();
         Database {
             name: name_told(&id).to_owned(),
             is_cluster: record.cluster.is_some(),
@@ -93,9 +100,7 @@ impl Database {
             epoch: record.topology.epoch,
             pauses: false,
             members,
-            rebooting: Vec::from_iter(
-                (record.order == Some(Order::Reboot)).then(|| record.resource_id.clone()),
-            ),
+            rebooting,
             resource_id: record.resource_id,
         }
     }
@@ -122,6 +127,11 @@ impl Database {
                 .values()
                 .filter(|it| it.order.is_some())
                 .map(|it| it.resource_id.clone())
+                .chain(
+                    record
+                        .readers()
+                        .filter_map(|(_, it)| Some(reader_id(&it.resource_id, it.node.as_ref()?))),
+                )
                 .collect(),
             engine_version: record.settings.engine_version,
             resource_id: record.resource_id,

@@ -8,7 +8,7 @@
 
 use std::net::SocketAddr;
 
-use quorate_base::{Epoch, UnixMillis};
+use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Plan, Record, Txn, View, key_of};
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub struct Interruption {
     pub epoch: Epoch,
     /// The servers that stop or change their role.
     pub servers: Vec<SocketAddr>,
-    /// For a reboot, the resource id of the DB instance.
+    /// For a reboot, the resource id of the DB instance, or a `reader_id` if no order tells when it is over.
     pub reboot_of: Option<String>,
 }
 
@@ -59,6 +59,10 @@ pub enum Clearance {
     Granted,
     /// It must wait. The plan announces it, unless that is done.
     Pending(Option<Plan>),
+}
+
+pub(super) fn reader_id(resource_id: &str, node: &NodeId) -> String {
+    format!("{resource_id}:{node}")
 }
 
 impl Interruption {
@@ -93,6 +97,19 @@ impl Interruption {
         }
     }
 
+    /// A restart of the reader on this node; none unless it serves a Multi-AZ DB cluster. Its agent calls `finish`.
+    pub(crate) fn reader(instance: &Instance, node: &NodeId) -> Option<Interruption> {
+        let member = instance
+            .cluster
+            .as_ref()
+            .and(instance.topology.members.get(node))?;
+        Some(Interruption {
+            servers: vec![member.address?],
+            reboot_of: Some(reader_id(&instance.resource_id, node)),
+            ..Interruption::failover(instance)
+        })
+    }
+
     /// A change of an Aurora cluster that interrupts these members.
     pub fn of_members<'a>(
         cluster: &Cluster,
@@ -107,6 +124,14 @@ impl Interruption {
             epoch: cluster.epoch,
             servers,
             reboot_of: None,
+        }
+    }
+
+    /// A restart of an Aurora reader that nobody has ordered. Its agent calls `finish`.
+    pub fn of_reader(cluster: &Cluster, member: &ClusterMember, node: &NodeId) -> Interruption {
+        Interruption {
+            reboot_of: Some(reader_id(&member.resource_id, node)),
+            ..Interruption::of_members(cluster, [member])
         }
     }
 
@@ -127,7 +152,7 @@ impl Interruption {
         {
             return Ok(Clearance::Granted);
         }
-        let id = self.reboot_of.as_ref().unwrap_or(&self.database);
+        let id = self.id();
         let announced = view
             .read::<Drain>(id)?
             .map(|it| it.record)
@@ -162,6 +187,18 @@ impl Interruption {
             Clearance::Pending(Some(plan)) => catalog.commit(plan.txn).await.map(|_| false),
             Clearance::Pending(None) => Ok(false),
         }
+    }
+
+    /// Ends the drain, if there is one.
+    pub async fn finish(&self, catalog: &Catalog) -> Result<(), CatalogError> {
+        if let Some(stored) = catalog.view().read::<Drain>(self.id())? {
+            catalog.commit(Txn::new().remove(&stored)).await?;
+        }
+        Ok(())
+    }
+
+    fn id(&self) -> &str {
+        self.reboot_of.as_ref().unwrap_or(&self.database)
     }
 
     /// The keys whose change may grant a pending clearance.

@@ -56,8 +56,12 @@ impl Member {
             return Ok(Progress::Done);
         }
         if lag.is_some_and(|lag| lag.paused) && self.is_outgrown(look, server).await? {
+            if self.awaits_proxies(look).await? {
+                return Ok(Progress::Waiting);
+            }
             tracing::info!(instance = %look.id(), "the primary has higher limits than its follower: the follower restarts");
             self.restart(None).await?;
+            self.release_proxies(look).await?;
             return Ok(Progress::Done);
         }
         self.set_state(look, MemberState::Running, None).await?;
