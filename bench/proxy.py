@@ -52,7 +52,17 @@ def pgbouncer(program: str, proxy: Any, prepares: bool) -> Iterator[Any]:
     folder = direct.region.folder / "pgbouncer"
     folder.mkdir()
     key, certificate = folder / "key.pem", folder / "certificate.pem"
-    request = ["req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-subj", "/CN=127.0.0.1"]
+    request = [
+        "req",
+        "-x509",
+        "-nodes",
+        "-newkey",
+        "ec",
+        "-pkeyopt",
+        "ec_paramgen_curve:P-256",
+        "-subj",
+        "/CN=127.0.0.1",
+    ]
     output_of("openssl", *request, "-keyout", key, "-out", certificate)
     (folder / "users").write_text(f'"{MASTER}" "{PASSWORD}"\n')
     settings = {
@@ -150,7 +160,9 @@ def failover(direct: Any, asked: argparse.Namespace) -> None:
             ledger.wait_for_more()
             pauses.append(ledger.check().longest_silence_s)
             errors += ledger.errors().total()
-    print(f"| a planned failover | median {statistics.median(pauses):.2f} s, worst {max(pauses):.2f} s, {errors} errors |")
+    print(
+        f"| a planned failover | median {statistics.median(pauses):.2f} s, worst {max(pauses):.2f} s, {errors} errors |"
+    )
     proxy.delete()
 
 

@@ -222,7 +222,11 @@ def test_a_pin_is_logged_and_counted_and_others_time_out(site, make):
     with proxy.database.connect() as pinned, proxy.database.connect() as other:
         pinned.execute("create temporary table scratch (n int)")
         watch.reaches("ClientConnections", 2)
-        for name in ("DatabaseConnections", "DatabaseConnectionsCurrentlySessionPinned", "MaxDatabaseConnectionsAllowed"):
+        for name in (
+            "DatabaseConnections",
+            "DatabaseConnectionsCurrentlySessionPinned",
+            "MaxDatabaseConnectionsAllowed",
+        ):
             watch.reaches(name, 1)
         watch.reaches("DatabaseConnectionsBorrowLatency", 0, 1e8)
         (line,) = [line for line in site.region.log.read_text().splitlines() if proxy.name in line and "pinned" in line]
@@ -295,6 +299,18 @@ def test_a_bulk_load_arrives_whole_or_not_at_all(proxy):
     assert proxy.database.one("select count(*) from loaded") == 30_000
 
 
+def test_a_client_that_stops_reading_loses_its_connection(make):
+    proxy = make(IdleClientTimeout=3)
+    flood = "select repeat('x', 1000000) from information_schema.columns"
+    with contextlib.closing(proxy.database.connect()) as stalled:
+        stalled.execute("begin")
+        if proxy.is_mysql:
+            stalled._inner._execute_command(COMMAND.COM_QUERY, flood)
+        else:
+            stalled.pgconn.send_query(flood.encode())
+        assert proxy.database.one("select 1") == 1
+
+
 def test_large_messages_pass_both_ways(proxy):
     allowed = proxy.direct.one(proxy.pick("select 1 << 30", "select @@max_allowed_packet"))
     text = os.urandom(min(17 << 20, allowed - 100) // 2).hex()
@@ -335,6 +351,8 @@ def test_rubbish_ends_only_its_own_connection(site, proxy):
             for rubbish in (body, head + body):
                 send(socket.create_connection((proxy.database.host, proxy.database.port)), rubbish)
             with contextlib.closing(proxy.database.connect(**without_tls(proxy))) as user:
-                send(socket.socket(fileno=os.dup((user._inner._sock if proxy.is_mysql else user).fileno())), head + body)
+                send(
+                    socket.socket(fileno=os.dup((user._inner._sock if proxy.is_mysql else user).fileno())), head + body
+                )
             assert value(bystander, "select 1") == 1
     assert "panicked" not in site.region.log.read_text()

@@ -104,7 +104,13 @@ class Aurora(Instance):
 
 
 class MultiAzCluster(Aurora):
-    SHAPE = {"members": 0, "DBClusterInstanceClass": "db.m5d.large", "AllocatedStorage": 100, "StorageType": "io1", "Iops": 1000}
+    SHAPE = {
+        "members": 0,
+        "DBClusterInstanceClass": "db.m5d.large",
+        "AllocatedStorage": 100,
+        "StorageType": "io1",
+        "Iops": 1000,
+    }
 
     def reboot(self):
         self.api.reboot_db_cluster(**CLUSTER)

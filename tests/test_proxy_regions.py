@@ -1,4 +1,4 @@
-"""DB proxies in regions of their own: with a cluster that pauses, and with several gateways."""
+"""DB proxies in regions of their own: a cluster that pauses, a dead reader, several gateways."""
 
 import contextlib
 
@@ -29,6 +29,21 @@ def test_a_cluster_pauses_under_an_idle_client_and_wakes_for_it(make_region, kin
         idle.execute("create table marks as select 7 as n")
         until(lambda: not region.mounts(), 120, "the cluster is paused")
         assert value(idle, "select n from marks") == 7
+
+
+def test_readers_avoid_a_dead_zone(make_region):
+    region = make_region(standby_replace_after_ms=120_000)
+    region.start()
+    clusters = Clusters(region)
+    clusters.create("shop", members=0, Engine="postgres", DBClusterInstanceClass="db.m5d.large", AllocatedStorage=100)
+    clusters.wait_running("shop")
+    readers = Proxy("front", clusters.database("shop"), "shop", pool={"ConnectionBorrowTimeout": 20}).readers()
+    faults.kill_zone(region, clusters.zone(clusters.readers("shop")[0]))
+    with contextlib.ExitStack() as stack:
+        for _ in range(4):
+            connection = stack.enter_context(readers.connect())
+            connection.execute("begin")
+            assert value(connection, "select pg_is_in_recovery()")
 
 
 @needs_hosts

@@ -153,6 +153,13 @@ impl Peer {
         poll_fn(|context| self.poll_flush(context)).await
     }
 
+    /// For a client, which may have stopped reading.
+    pub(crate) async fn flush_within(&mut self, limit: Duration) -> Result<()> {
+        Ok(timeout(limit, self.flush())
+            .await
+            .map_err(|_| Failure::IdleTimeout)??)
+    }
+
     /// Reads more input, and sends the output meanwhile. Cancel safe.
     pub(crate) async fn fill(&mut self) -> io::Result<()> {
         poll_fn(|context| {

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use mysql_common::constants::StatusFlags;
+use tokio::time::timeout;
 
 use super::Connection;
 use super::connection::SESSION_STATUS;
@@ -130,6 +132,7 @@ impl Held {
         command: &Command,
         client: &mut Peer,
         statements: &mut Statements,
+        idle_max: Duration,
     ) -> Result<()> {
         let connection = self.lease.connection();
         if command.code == com::PREPARE || command.statement.is_some() {
@@ -162,7 +165,7 @@ impl Held {
         }
         self.is_sent = true;
         put_command(&mut connection.peer, command.code, &argument);
-        let response = relay(command, connection, client, statements).await?;
+        let response = relay(command, connection, client, statements, idle_max).await?;
         self.is_answered = true;
         connection.status = response.status.unwrap_or(connection.status) & SESSION_STATUS;
         self.note(command, &response)?;
@@ -171,7 +174,7 @@ impl Held {
             self.lease.connection().call(com::PING, b"").await?;
         }
         self.awaits_transaction &= !self.in_transaction();
-        Ok(client.flush().await?)
+        client.flush_within(idle_max).await
     }
 
     fn note(&mut self, command: &Command, response: &Response) -> Result<()> {
@@ -216,6 +219,7 @@ async fn relay(
     connection: &mut Connection,
     client: &mut Peer,
     statements: &mut Statements,
+    idle_max: Duration,
 ) -> Result<Response> {
     let (server, mut response) = (&mut connection.peer, Response::to(command.code));
     server.flush().await?;
@@ -244,10 +248,12 @@ async fn relay(
         }
         put(client, &packet);
         if client.buffers.output.len() > BACKLOG_BYTES {
-            client.flush().await?;
+            client.flush_within(idle_max).await?;
         }
         while response.next == Next::File && !packet.is_empty() {
-            packet = read(client, MESSAGE_BYTES_MAX).await?;
+            packet = timeout(idle_max, read(client, MESSAGE_BYTES_MAX))
+                .await
+                .map_err(|_| Failure::IdleTimeout)??;
             put(server, &packet);
             server.flush().await?;
         }

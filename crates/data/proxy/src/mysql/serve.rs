@@ -287,6 +287,7 @@ impl Session<'_> {
 
     async fn forward(&mut self, command: &Command) -> Result<()> {
         let effects = &command.effects;
+        let idle_max = self.shared.config().idle_client_timeout;
         if effects.renews_pool {
             self.shared.renew();
         }
@@ -317,7 +318,7 @@ impl Session<'_> {
             let outcome = tokio::select! {
                 biased;
                 () = server.falls_to(Standing::Gone) => Err(Failure::StateLost),
-                outcome = held.run(command, self.peer, &mut self.statements) => outcome,
+                outcome = held.run(command, self.peer, &mut self.statements, idle_max) => outcome,
             };
             self.status = held.lease.connection().status;
             match outcome {

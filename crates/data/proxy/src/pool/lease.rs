@@ -1,5 +1,6 @@
 //! One client's use of one connection.
 
+use std::collections::btree_map::Entry;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -129,7 +130,15 @@ impl<C: Pooled> Lease<C> {
         }
         match reason {
             Some(reason) => {
-                self.pool.state().usage.pinned += 1;
+                let mut state = self.pool.state();
+                state.usage.pinned += 1;
+                let Entry::Vacant(unlogged) = state
+                    .logged_pins
+                    .entry((self.login.user.clone(), reason.to_owned()))
+                else {
+                    return;
+                };
+                unlogged.insert(Instant::now());
                 tracing::info!(
                     user = self.login.user,
                     reason,

@@ -15,6 +15,8 @@ const OVERTAKE_WITHIN: Duration = Duration::from_millis(100);
 const SURPLUS_TTL: Duration = Duration::from_secs(10);
 /// After a failed login, new connections go to other servers for so long.
 const AVOID_FOR: Duration = Duration::from_secs(5);
+/// Some applications pin in every request.
+const LOG_PIN_EVERY: Duration = Duration::from_secs(60);
 /// Left to the server's administration, whatever the share.
 const RESERVED_CONNECTIONS: usize = 10;
 
@@ -82,6 +84,8 @@ pub(super) struct State<C, R> {
     pub(super) connecting: usize,
     /// Servers that were down, and when. A route may list a dead reader for long.
     pub(super) failed: BTreeMap<SocketAddr, Instant>,
+    /// When each user and reason of a pin was logged.
+    pub(super) logged_pins: BTreeMap<(String, String), Instant>,
     pub(super) server_max: usize,
     pub(super) share: f64,
     /// Connections that were lent up to this lease are not used again.
@@ -97,6 +101,7 @@ impl<C: Pooled, R> State<C, R> {
             lent: BTreeMap::new(),
             connecting: 0,
             failed: BTreeMap::new(),
+            logged_pins: BTreeMap::new(),
             server_max: 0,
             share: 1.0,
             stale_up_to: 0,
@@ -165,6 +170,7 @@ impl<C: Pooled, R> State<C, R> {
     /// Closes the idle connections that are dead, old or too many.
     pub(super) fn expire(&mut self, config: &Config, now: Instant) {
         self.failed.retain(|_, at| now - *at < AVOID_FOR);
+        self.logged_pins.retain(|_, at| now - *at < LOG_PIN_EVERY);
         let allowed = (self.server_max as f64 * config.idle_share) as usize;
         let mut surplus = self.idle.len().saturating_sub(allowed);
         self.idle.retain_mut(|idle| {

@@ -8,7 +8,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Buf;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Connection;
 use super::login::log_in;
@@ -19,6 +19,9 @@ use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
 use crate::pool::{Lease, Login, Standing};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Shared};
+
+/// In a drain, a pin gets so long to end. Many are short, such as the held cursor of Django's `iterator()`.
+const PIN_GRACE: Duration = Duration::from_millis(300);
 
 pub(super) async fn serve(
     shared: &Shared<Connection>,
@@ -161,6 +164,7 @@ async fn run(
     progress: &mut Progress,
 ) -> Result<Phase> {
     let (mut server, idle_max) = (lease.server.clone(), shared.config().idle_client_timeout);
+    let mut pin_deadline = None;
     loop {
         let (standing, connection) = (server.standing(), lease.connection());
         if standing == Standing::Gone {
@@ -183,16 +187,19 @@ async fn run(
             return Ok(phase);
         }
         lease.set_pin(progress.pin());
-        let ends_at = if phase == Phase::Pinned {
-            Standing::Draining
-        } else {
-            Standing::Gone
+        let ends = async {
+            if phase == Phase::Pinned {
+                server.falls_to(Standing::Draining).await;
+                sleep_until(*pin_deadline.get_or_insert_with(|| Instant::now() + PIN_GRACE)).await;
+            } else {
+                server.falls_to(Standing::Gone).await;
+            }
         };
         let awaits_client = phase != Phase::Running || client.buffers.output.len() >= BACKLOG_BYTES;
         tokio::select! {
             biased;
             is_alive = transfer(client, &mut lease.connection().peer, reads_client) => if !is_alive? { return Ok(phase) },
-            () = server.falls_to(ends_at) => return Ok(phase),
+            () = ends => return Ok(phase),
             () = async { sleep(idle_max).await }, if awaits_client => return Err(Failure::IdleTimeout),
         }
     }
