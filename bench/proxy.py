@@ -13,6 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+from psycopg.conninfo import make_conninfo
+
 from harness import faults, ports
 from harness.aurora import programs
 from harness.aws import MASTER, PASSWORD, Rds
@@ -20,17 +22,17 @@ from harness.database import Database
 from harness.ledger import Ledger
 from harness.proxies import Proxy, pool_of
 from harness.region import Region
-from psycopg.conninfo import make_conninfo
 
 CONNECTIONS = 16
 CLIENTS = (8, 64)
 CROWD_CONNECTIONS = 50
+LOGINS_PER_S = 32
 SELECT = ["--select-only"]
 PREPARED = [*SELECT, "--protocol=prepared"]
 
 
 def output_of(*command: str | Path) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, timeout=600)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     if done.returncode:
         raise SystemExit(f"{command[0]} failed:\n{done.stdout}{done.stderr}")
     return done.stdout
@@ -41,6 +43,8 @@ def pgbench(database: Any, *options: str) -> str:
 
 
 def rate(database: Any, options: list[str], clients: int, seconds: int) -> float:
+    # pgbench counts the logins towards its time, but not towards its rate.
+    seconds += clients // LOGINS_PER_S
     printed = pgbench(database, *options, "--no-vacuum", f"--client={clients}", f"--time={seconds}")
     return float(re.findall(r"tps = ([\d.]+)", printed)[0])
 

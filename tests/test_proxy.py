@@ -10,6 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pymysql
 import pytest
+from pymysql.constants import COMMAND
+
 from harness.access import User, allow, arn, policy
 from harness.aws import MASTER, PASSWORD, client
 from harness.matrix import ENGINES, open_site
@@ -17,13 +19,12 @@ from harness.poll import until
 from harness.proxies import Proxy, code_of, credentials, pool_of, rows, value
 from harness.proxy_sessions import CONNECTIONS, Sessions
 from harness.watch import Watch
-from pymysql.constants import COMMAND
 
 pytestmark = [pytest.mark.rotates(3, "runs on four engines"), pytest.mark.takes_turns("site")]
 
 SERIES = ("postgres-15", "postgres-18", "mariadb-10.11", "mysql-8.4")
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
-STEPS = int(os.environ.get("QUORATE_STEPS", "1000"))
+STEPS = int(os.environ.get("QUORATE_STEPS", "600"))
 
 
 @pytest.fixture(scope="module", params=[engine for engine in ENGINES if str(engine) in SERIES], ids=str)

@@ -6,8 +6,10 @@ import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import ClassVar
 
 import pytest
+
 from harness import faults
 from harness.aurora import Clusters
 from harness.aws import Rds
@@ -16,7 +18,6 @@ from harness.ledger import Ledger
 from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.poll import until
 from harness.proxies import Proxy, code_of, value
-
 from judge import engines
 
 pytestmark = [pytest.mark.rotates(4, "plays failovers of six kinds of database"), pytest.mark.takes_turns("target")]
@@ -81,7 +82,7 @@ class Instance:
 
 class Aurora(Instance):
     cluster = "shop"
-    SHAPE = {"members": 2}
+    SHAPE: ClassVar = {"members": 2}
 
     def create(self, **more):
         self.clusters = (Clusters if self.is_postgres else MysqlClusters)(self.region)
@@ -104,7 +105,7 @@ class Aurora(Instance):
 
 
 class MultiAzCluster(Aurora):
-    SHAPE = {
+    SHAPE: ClassVar = {
         "members": 0,
         "DBClusterInstanceClass": "db.m5d.large",
         "AllocatedStorage": 100,

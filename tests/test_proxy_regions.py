@@ -3,6 +3,7 @@
 import contextlib
 
 import pytest
+
 from harness import faults
 from harness.aurora import Clusters
 from harness.aws import Rds

@@ -12,12 +12,14 @@ from .proxies import code_of, rows
 
 CLIENTS = 6
 CONNECTIONS = 3
+# psycopg may use a statement that DEALLOCATE ALL has removed, and the ends of transactions must not fail.
+NEVER_PREPARED = ("execute", "fetch", "begin", "commit", "rollback")
 TWINS = ("pooled", "mirror")
 
 
 @dataclass(frozen=True)
 class Dialect:
-    """In a statement, `{me}` is the session's number and `{n}` is from 1 to 3. ` | ` separates consecutive statements."""
+    """In a statement, `{me}` is the session's number and `{n}` is from 1 to 3. ` | ` separates statements."""
 
     schema: list
     routines: list
@@ -46,7 +48,8 @@ POSTGRES = Dialect(
             return me; end $$""",
         "create table watched (me int)",
         "create view littering as select me, litter(me) from watched",
-        "create function on_row() returns trigger language plpgsql as 'begin perform public.litter(new.me); return new; end'",
+        """create function on_row() returns trigger language plpgsql as $$ begin
+            perform public.litter(new.me); return new; end $$""",
         "create trigger on_row before insert on watched for each row execute function on_row()",
     ],
     shared=[
@@ -87,8 +90,8 @@ POSTGRES = Dialect(
         "select c from pg_listening_channels() c where c like 'own%'",
         *6
         * [
-            "select current_user, nullif(current_setting('app.tenant', true), ''), array(select current_setting(n) from "
-            "unnest(array['timezone', 'work_mem', 'search_path', 'application_name', 'transaction_isolation']) n)"
+            "select current_user, nullif(current_setting('app.tenant', true), ''), array(select current_setting(n) "
+            "from unnest(array['timezone', 'work_mem', 'search_path', 'application_name', 'transaction_isolation']) n)"
         ],
     ],
     pinning=[
@@ -149,8 +152,8 @@ MYSQL = Dialect(
         "select is_used_lock(concat(database(), {me})) = connection_id()",
         *6
         * [
-            "select last_insert_id(), current_role(), 1 / 3, @@time_zone, @@sql_mode, @@foreign_key_checks, @@autocommit, "
-            "@@character_set_client, @@character_set_results, @@collation_connection, @@long_query_time, "
+            "select last_insert_id(), current_role(), 1 / 3, @@time_zone, @@sql_mode, @@foreign_key_checks, "
+            "@@autocommit, @@character_set_client, @@character_set_results, @@collation_connection, @@long_query_time, "
             "@@lc_time_names, @@max_join_size, @@sql_big_selects"
         ],
     ],
@@ -235,7 +238,7 @@ class Sessions:
         # PostgreSQL lists the objects of stored code too, so they pin if the proxy asks.
         session.may_be_pinned |= kind == "pinning" or (kind == "calls" and not self.proxy.is_mysql)
         for sql in self.random.choice(choices).format(me=session.number, n=self.random.randint(1, 3)).split(" | "):
-            is_prepared = self.random.random() < 0.5 and ";" not in sql and not sql.startswith(("execute", "fetch"))
+            is_prepared = self.random.random() < 0.5 and ";" not in sql and not sql.startswith(NEVER_PREPARED)
             more = self.proxy.pick({"prepare": is_prepared}, {})
             pooled, direct = (self._outcome(end, sql, more) for end in (session.pooled, session.direct))
             self.history.append(f"{session.number}: {sql[:90]} {more} -> {pooled}")
