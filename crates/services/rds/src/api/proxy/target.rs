@@ -63,7 +63,8 @@ pub(crate) async fn deregister(context: &Context<'_>) -> Reply {
         }
         proxy.group.database = None;
         store::write(context, Some(&stored), Some((&stored.id, &proxy))).await?;
-        Ok(Vec::new())
+        // SDKs require the result element, which is left out when it is empty. They ignore this member.
+        Ok(vec![Element::new("DBProxyTargets")])
     })
     .await
 }
