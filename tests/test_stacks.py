@@ -12,6 +12,7 @@ from harness.dynamodb import definitions, dynamodb, index, items_of, make_table,
 from harness.host_region import HOSTS, needs_hosts, three_hosts
 from harness.page import CLIENT
 from harness.poll import until
+from harness.proxies import ROLE, SUBNETS, credentials
 from harness.stacks import Stack, body, failing, get, resource, table
 
 pytestmark = pytest.mark.rotates(3, "details of stacks, beyond the main path")
@@ -422,3 +423,68 @@ def test_a_stack_goes_on_after_its_gateway_and_all_zones_were_killed():
         assert tables(region) == set(stack.resources().values()) and len(tables(region)) == count
         stack.delete()
         assert not tables(region)
+
+
+def proxied(number, **group):
+    """A proxy with an endpoint. Each number gives other settings."""
+    shared = {
+        "VpcSubnetIds": SUBNETS,
+        "VpcSecurityGroupIds": [f"sg-{number}"],
+        "Tags": [{"Key": f"proxy{number}", "Value": "v"}],
+    }
+    return {
+        "Secret": resource("SecretsManager::Secret", SecretString=credentials()),
+        "Proxy": resource(
+            "RDS::DBProxy",
+            DBProxyName="Front",
+            EngineFamily="POSTGRESQL",
+            RoleArn=ROLE,
+            Auth=[{"SecretArn": get("Secret")}],
+            IdleClientTimeout=100 * number,
+            **shared,
+        ),
+        "More": resource("RDS::DBProxyEndpoint", DBProxyName=get("Proxy"), DBProxyEndpointName="more", **shared),
+        "Group": resource("RDS::DBProxyTargetGroup", DBProxyName=get("Proxy"), TargetGroupName="default", **group),
+    }
+
+
+def test_a_proxy_is_created_changed_rolled_back_and_deleted(region, rds):
+    def group():
+        return rds.api.describe_db_proxy_target_groups(DBProxyName="front")["TargetGroups"][0]
+
+    def targets():
+        return [it["RdsResourceId"] for it in rds.api.describe_db_proxy_targets(DBProxyName="front")["Targets"]]
+
+    def tagged(key):
+        found = client(region, "resourcegroupstaggingapi").get_resources(TagFilters=[{"Key": key}])
+        return {it["ResourceARN"] for it in found["ResourceTagMappingList"]}
+
+    for name in ("former", "latter"):
+        rds.ask_create(name)
+    stack, first = Stack(region, "proxied"), proxied(1, DBInstanceIdentifiers=["former"])
+    pool = {"MaxConnectionsPercent": 40, "InitQuery": "select 1", "SessionPinningFilters": ["EXCLUDE_VARIABLE_SETS"]}
+    second = proxied(2, DBInstanceIdentifiers=["latter"], ConnectionPoolConfigurationInfo=pool)
+    stack.deploy(first)
+    defaults = group()["ConnectionPoolConfig"]
+    stack.deploy(second | {"Bad": failing(*second)}, "UPDATE_ROLLBACK_COMPLETE")
+    assert (targets(), group()["ConnectionPoolConfig"]) == (["former"], defaults)
+
+    stack.deploy(body(second, {"Proxy": get("Proxy.Endpoint"), "More": get("More.Endpoint"), "Group": get("Group")}))
+    (proxy,) = rds.api.describe_db_proxies()["DBProxies"]
+    (more,) = rds.api.describe_db_proxy_endpoints(DBProxyEndpointName="more")["DBProxyEndpoints"]
+    assert stack.outputs() == {"Proxy": proxy["Endpoint"], "More": more["Endpoint"], "Group": group()["TargetGroupArn"]}
+    assert proxy["IdleClientTimeout"] == 200 and proxy["VpcSecurityGroupIds"] == more["VpcSecurityGroupIds"] == ["sg-2"]
+    assert (tagged("proxy1"), tagged("proxy2")) == (set(), {proxy["DBProxyArn"], more["DBProxyEndpointArn"]})
+
+    taken = resource("RDS::DBProxyTargetGroup", **second["Group"]["Properties"] | {"DBProxyName": "front"})
+    assert "already has a target" in Stack(region, "rival").deploy({"Group": taken}, "ROLLBACK_COMPLETE")
+    assert targets() == ["latter"] and pool.items() <= group()["ConnectionPoolConfig"].items()
+
+    del second["Group"]
+    stack.deploy(second)
+    assert (targets(), group()["ConnectionPoolConfig"]) == ([], defaults)
+    stack.delete()
+    assert rds.api.describe_db_proxies()["DBProxies"] == []
+    for name in ("former", "latter"):
+        rds.wait_available(name)
+        rds.delete(name)

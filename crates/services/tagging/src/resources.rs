@@ -38,6 +38,8 @@ const RDS: Source = Source {
         ("DescribeDBClusterEndpoints", "DBClusterEndpoints.DBClusterEndpointArn"),
         ("DescribeDBParameterGroups", "DBParameterGroups.DBParameterGroupArn"),
         ("DescribeDBClusterParameterGroups", "DBClusterParameterGroups.DBClusterParameterGroupArn"),
+        ("DescribeDBProxies", "DBProxies.DBProxyArn"),
+        ("DescribeDBProxyEndpoints", "DBProxyEndpoints.DBProxyEndpointArn"),
         ("DescribeDBSubnetGroups", "DBSubnetGroups.DBSubnetGroupArn"),
         ("DescribeOptionGroups", "OptionGroupsList.OptionGroupArn"),
         ("DescribeEventSubscriptions", "EventSubscriptionsList.EventSubscriptionArn"),

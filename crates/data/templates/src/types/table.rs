@@ -91,6 +91,8 @@ pub struct ResourceType {
     attributes: BTreeMap<String, String>,
     /// Attributes, by the property whose change in place gives them new values.
     volatile: BTreeMap<String, Vec<String>>,
+    /// Whether it comes and goes with another resource, so that a stack only configures it.
+    pub is_built_in: bool,
     /// Whether a read still finds it after its deletion.
     pub lingers: bool,
     /// Whether deleting it loses data. Such a resource is never skipped, and no rollback replaces it.

@@ -69,7 +69,7 @@ impl Job<'_> {
                 &resource.wanted,
                 false,
             )?;
-            if self.describe(own, resource).await?.is_some() {
+            if !own.is_built_in && self.describe(own, resource).await?.is_some() {
                 return Err(failed(format!(
                     "{} already exists.",
                     resource.identity.name
