@@ -66,11 +66,16 @@ impl Call {
 
     /// `GetSecretValue`.
     pub fn secret_value(arn: &str) -> Call {
+        Call::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
+    }
+
+    /// An operation of Secrets Manager.
+    pub fn secrets(operation: &str, body: &Value) -> Call {
         Call {
             service: "secretsmanager",
             content_type: "application/x-amz-json-1.1",
-            target: Some(String::from("secretsmanager.GetSecretValue")),
-            body: serde_json::json!({ "SecretId": arn }).to_string(),
+            target: Some(format!("secretsmanager.{operation}")),
+            body: body.to_string(),
         }
     }
 

@@ -38,6 +38,8 @@ pub(super) struct Observed {
     pub(super) sightings: Vec<Sighting>,
     /// When each read began that was answered.
     pub(super) answered_us: Vec<u64>,
+    /// How many reads ended in an error.
+    pub(super) failed_reads: usize,
 }
 
 /// Adds up the parts of a row, and holds each against its promise.
@@ -60,7 +62,12 @@ pub(super) fn judge(row: Row, parts: &[Observed]) -> RowReport {
         },
     );
     for part in parts {
-        let breaches = [part.of_ledger(), part.of_reads(), part.of_writes()];
+        let breaches = [
+            part.of_ledger(),
+            part.of_reads(),
+            part.of_writes(),
+            part.of_errors(),
+        ];
         for breach in breaches.into_iter().flatten() {
             report.broke(format!("On {}, {breach}.", part.name));
         }
@@ -164,13 +171,23 @@ impl Observed {
         Some(breach.to_owned())
     }
 
-    /// Explains a time without writes that the trial chose, and not the service.
+    fn of_errors(&self) -> Option<String> {
+        let writes = self.history.attempts.len() as u64 - self.acknowledged();
+        let reads = self.failed_reads;
+        (!self.promise.may_fail && (writes > 0 || reads > 0))
+            .then(|| format!("{writes} writes and {reads} reads failed"))
+    }
+
+    /// Explains a time without writes that the trial chose, and not the service, or a promise that has no column.
     fn note(&self, parts: &[Observed]) -> Option<String> {
         let Moments {
             down_us, mend_us, ..
         } = self.moments;
         let away = span(mend_us - down_us);
         match self.promise.writes {
+            Writes::GoOn if !self.promise.may_fail && self.of_errors().is_none() => {
+                Some(String::from("No statement failed."))
+            }
             Writes::GoOn => None,
             Writes::Wait => Some(format!(
                 "The fourth copy was away for {away}. Readers answered {} reads in that time.",

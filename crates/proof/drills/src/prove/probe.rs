@@ -11,6 +11,7 @@ use quorate_oracle::freshness::Sighting;
 use quorate_oracle::ledger::{History, check_ledger};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::judge::{Moments, Observed};
@@ -120,6 +121,7 @@ impl Probe {
             rows,
             sightings: readings.sightings,
             answered_us: readings.answered_us,
+            failed_reads: readings.failed,
         }
     }
 }
@@ -128,6 +130,7 @@ impl Probe {
 struct Readings {
     sightings: Vec<Sighting>,
     answered_us: Vec<u64>,
+    failed: usize,
 }
 
 fn locked(readings: &Mutex<Readings>) -> MutexGuard<'_, Readings> {
@@ -216,6 +219,8 @@ impl ReadClient {
             }
             Err(error) => {
                 tracing::debug!(%id, "a read got no answer: {error:#}");
+                // A reader that stops waiting was not refused.
+                locked(&self.readings).failed += usize::from(!error.is::<Elapsed>());
                 None
             }
         }

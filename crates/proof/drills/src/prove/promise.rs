@@ -31,6 +31,8 @@ pub struct Promise {
     pub fresh_reads: bool,
     /// What becomes of writes.
     pub writes: Writes,
+    /// Whether a client may get an error.
+    pub may_fail: bool,
 }
 
 impl Promise {
@@ -39,6 +41,12 @@ impl Promise {
         loses: Loses::Nothing,
         fresh_reads: true,
         writes: Writes::GoOn,
+        may_fail: true,
+    };
+    /// The same, and no statement fails.
+    pub const UNNOTICED: Promise = Promise {
+        may_fail: false,
+        ..Promise::STRONG
     };
     /// Reads may be stale, but every write arrives in the end.
     pub const EVENTUAL: Promise = Promise {
@@ -50,5 +58,6 @@ impl Promise {
         loses: Loses::WhatItHeld,
         fresh_reads: true,
         writes: Writes::Stop,
+        may_fail: true,
     };
 }

@@ -12,6 +12,8 @@ pub enum Row {
     MultiAz,
     /// The same instance, read through a read replica.
     ReadReplica,
+    /// The same instance behind a DB proxy, in a failover on request.
+    Proxy,
     /// An Aurora cluster, read through its writer.
     Aurora,
     /// The same cluster with three of its six copies.
@@ -38,9 +40,10 @@ pub enum Row {
 
 impl Row {
     /// All rows.
-    pub const ALL: [Row; 13] = [
+    pub const ALL: [Row; 14] = [
         Row::MultiAz,
         Row::ReadReplica,
+        Row::Proxy,
         Row::Aurora,
         Row::AuroraThreeCopies,
         Row::AuroraReader,
@@ -60,6 +63,7 @@ impl Row {
         match self {
             Row::MultiAz => "multi-az",
             Row::ReadReplica => "read-replica",
+            Row::Proxy => "proxy",
             Row::Aurora => "aurora",
             Row::AuroraThreeCopies => "aurora-three-copies",
             Row::AuroraReader => "aurora-reader",
@@ -82,6 +86,7 @@ impl Row {
         match self {
             Row::MultiAz => ["RDS Multi-AZ", "synchronous", PRIMARY],
             Row::ReadReplica => ["RDS read replica", "asynchronous", "source's zone"],
+            Row::Proxy => ["RDS Proxy", "synchronous", "planned switch"],
             Row::Aurora => ["Aurora", VOLUME, "writer's zone"],
             Row::AuroraThreeCopies => ["Aurora, 3 copies", VOLUME, "zone + 1 copy"],
             Row::AuroraReader => ["Aurora reader", "shared volume", "writer's zone"],
@@ -110,6 +115,7 @@ impl Row {
             Row::ReadReplica | Row::AuroraReader | Row::DynamoDbEventual | Row::GlobalTable => {
                 Promise::EVENTUAL
             }
+            Row::Proxy => Promise::UNNOTICED,
             Row::AuroraThreeCopies => Promise {
                 writes: Writes::Wait,
                 ..Promise::EVENTUAL

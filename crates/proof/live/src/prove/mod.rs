@@ -4,6 +4,7 @@
 
 mod global;
 mod needs;
+mod planned;
 mod prover;
 mod service;
 mod stage;

@@ -37,7 +37,7 @@ impl Service {
     /// None for the row that needs several regions.
     pub(super) fn of(row: Row) -> Option<Service> {
         Some(match row {
-            Row::MultiAz | Row::ReadReplica => Service::Instance,
+            Row::MultiAz | Row::ReadReplica | Row::Proxy => Service::Instance,
             Row::Aurora | Row::AuroraThreeCopies | Row::AuroraReader => Service::Aurora,
             Row::DynamoDbStrong | Row::DynamoDbEventual => Service::Table,
             Row::RedisGroup | Row::RedisNoWait => Service::RedisGroup,
@@ -133,7 +133,7 @@ impl Service {
     }
 }
 
-async fn instance(stage: &Stage, id: &str) -> anyhow::Result<Instance> {
+pub(super) async fn instance(stage: &Stage, id: &str) -> anyhow::Result<Instance> {
     let is_ready = |instance: &Instance| instance.status == Status::Available;
     stage.region.ready(id, is_ready).await
 }

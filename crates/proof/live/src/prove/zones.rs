@@ -7,9 +7,9 @@ use anyhow::{Context, ensure};
 use quorate_base::ZoneName;
 use quorate_drills::{Row, Trial};
 
-use super::Prover;
 use super::service::{Service, add_replica, parts};
 use super::stage::Stage;
+use super::{Prover, planned};
 
 /// Three zones need three trials. More are needed only if leaders move by themselves.
 const TRIALS_MAX: usize = 6;
@@ -19,7 +19,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow:
     create(prover, stage, rows).await;
     stage.whole().await?;
     let mut plain = rows.to_vec();
-    plain.retain(|row| *row != Row::AuroraThreeCopies);
+    plain.retain(|row| *row != Row::AuroraThreeCopies && !planned::ROWS.contains(row));
     // Services with one leader choose the zone first: the others are led from every zone.
     plain.sort_by_key(|row| Service::of(*row));
     for _ in 0..TRIALS_MAX {
@@ -36,6 +36,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow:
     if prover.open(rows).contains(&Row::AuroraThreeCopies) {
         lose_zone_and_copy(prover, stage).await?;
     }
+    planned::run(prover, stage, rows).await;
     ensure!(
         prover.open(rows).is_empty(),
         "its leader moved away before each fault"

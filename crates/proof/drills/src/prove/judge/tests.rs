@@ -35,6 +35,7 @@ fn calm(promise: Promise) -> Observed {
         rows: Ok((0..30).map(WriteId).collect()),
         sightings: (0..30).map(seen).collect(),
         answered_us: (0..30).map(|at| at * SECOND).collect(),
+        failed_reads: 0,
     }
 }
 
@@ -91,6 +92,7 @@ fn what_is_not_promised_breaks_nothing() {
         calm(Promise::EVENTUAL).stale(12),
         calm(Row::RedisNoWait.promise()).stale(2).losing(9),
         waiting(),
+        calm(Promise::UNNOTICED),
         emptied().stale(4),
     ] {
         let report = judge(Row::MultiAz, &[part]);
@@ -109,6 +111,17 @@ fn each_broken_promise_is_named() {
         (calm(Promise::EVENTUAL).losing(9), "were lost"),
         (waiting().losing(9), "were lost"),
         (emptied().losing(22), "1 acknowledged writes were lost"),
+        (
+            calm(Promise::UNNOTICED).silent(10..12),
+            "2 writes and 0 reads failed",
+        ),
+        (
+            Observed {
+                failed_reads: 3,
+                ..calm(Promise::UNNOTICED)
+            },
+            "3 reads failed",
+        ),
         (strong().with_row(3), "there twice"),
         (calm(Row::RedisNoWait.promise()).with_row(3), "there twice"),
         (strong().with_row(99), "have no writer"),

@@ -1,0 +1,110 @@
+//! The rows whose fault is a change on request. Each has a trial of its own.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use quorate_drills::{DatabaseTarget, Part, PostgresLedger, Row, Trial};
+use quorate_installation::client::Call;
+use quorate_rds::model::Instance;
+use quorate_rds::proxies::Proxy;
+
+use super::Prover;
+use super::service::instance;
+use super::stage::Stage;
+
+pub(super) const ROWS: [Row; 1] = [Row::Proxy];
+
+const PROXY: &str = "proxy";
+const CONNECTS_WITHIN: Duration = Duration::from_secs(60);
+const CONNECT_EVERY: Duration = Duration::from_millis(250);
+
+/// Reports on those of the rows that are in [`ROWS`]. Their services must be available.
+pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) {
+    for row in prover.open(rows) {
+        let played = match row {
+            Row::Proxy => fail_over_behind_proxy(prover, stage).await,
+            _ => continue,
+        };
+        if let Err(why) = played {
+            prover.give_up(&[row], &why);
+        }
+    }
+}
+
+/// Clients work at `target` during `change`, which returns once it has taken effect.
+async fn trial(
+    prover: &Prover,
+    stage: &Stage,
+    row: Row,
+    target: DatabaseTarget,
+    change: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
+    prover.tell(&format!("clients write: {row}"));
+    let ledger = PostgresLedger::prepare_read(target.clone(), target, rand::random()).await?;
+    let parts = vec![Part::new("the endpoint", ledger, row.promise())];
+    let trial = Trial::begin(vec![(row, parts)], prover.phase).await?;
+    prover.report(trial.run(change, async { Ok(()) }, stage.whole()).await?);
+    Ok(())
+}
+
+async fn fail_over_behind_proxy(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
+    let (region, id) = (&stage.region, stage.region.id());
+    let fail_over = async {
+        let before = instance(stage, id).await?.topology.primary_zone();
+        prover.tell("requesting a failover");
+        let reboot = [("DBInstanceIdentifier", id), ("ForceFailover", "true")];
+        region.api().rds("RebootDBInstance", &reboot).await?;
+        let has_moved =
+            |it: &Instance| it.topology.primary_zone() != before && it.topology.is_serving();
+        region.ready(id, has_moved).await.map(drop)
+    };
+    trial(
+        prover,
+        stage,
+        Row::Proxy,
+        add_proxy(stage).await?,
+        fail_over,
+    )
+    .await
+}
+
+/// Puts a proxy in front of the instance, and waits until it takes clients.
+async fn add_proxy(stage: &Stage) -> anyhow::Result<DatabaseTarget> {
+    let (region, api) = (&stage.region, stage.region.api());
+    let direct = region.target(instance(stage, region.id()).await?.endpoint);
+    let login = json!({ "username": direct.user, "password": direct.password });
+    let secret = json!({ "Name": PROXY, "SecretString": login.to_string() });
+    let secret: Value =
+        serde_json::from_slice(&api.call(Call::secrets("CreateSecret", &secret)).await?)?;
+    let proxy = [
+        ("DBProxyName", PROXY),
+        ("EngineFamily", "POSTGRESQL"),
+        (
+            "Auth.member.1.SecretArn",
+            secret["ARN"].as_str().context("the secret has no ARN")?,
+        ),
+        ("RoleArn", "arn:aws:iam::123456789012:role/proxy"),
+        ("VpcSubnetIds.member.1", "subnet-a"),
+        ("VpcSubnetIds.member.2", "subnet-b"),
+    ];
+    api.rds("CreateDBProxy", &proxy).await?;
+    let targets = [
+        ("DBProxyName", PROXY),
+        ("DBInstanceIdentifiers.member.1", region.id()),
+    ];
+    api.rds("RegisterDBProxyTargets", &targets).await?;
+    let proxy: Proxy = region.ready(PROXY, |_| true).await?;
+    let target = region.target(proxy.endpoints[Proxy::DEFAULT].at);
+    let deadline = Instant::now() + CONNECTS_WITHIN;
+    while let Err(why) = target.connect().await {
+        ensure!(
+            Instant::now() < deadline,
+            "the proxy takes no clients: {why:#}"
+        );
+        sleep(CONNECT_EVERY).await;
+    }
+    Ok(target)
+}
