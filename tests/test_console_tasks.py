@@ -22,6 +22,7 @@ from harness.database import Database
 from harness.dynamodb import dynamodb, items_of, make_table, put, wait_active
 from harness.mysql import MysqlDatabase
 from harness.poll import until
+from harness.proxies import Proxy
 from harness.terraform import terraform_in
 
 LAPTOP = {"viewport": {"width": 1280, "height": 800}, "timezone_id": "Asia/Seoul"}
@@ -395,3 +396,24 @@ def test_the_list_filters_and_sorts(page, region, count):
         press(page, head)
         expect(page.get_by_role("cell").first).to_have_text(f"of{count}-{first}")
     print(f"two sorts of {count}: {time.monotonic() - began:.2f} s")
+
+
+def test_a_proxy_shows_its_target_and_is_changed_and_deleted(page, region, rds):
+    rds.ask_create("behind")
+    proxy = Proxy("pooler", Database(region, rds.wait_available("behind"))).wait_available()
+    expect(page.get_by_role("row").filter(has_text="pooler")).to_contain_text("RDS: DB proxy")
+    go(page, "Picture")
+    expect(page.get_by_role("main")).to_contain_text("behind")
+    go(page, "Resources", "pooler")
+    expect(panel(page, "Targets").get_by_role("row", name="behind Writer AVAILABLE")).to_be_visible()
+    expect(panel(page, "Connect")).to_contain_text(proxy.described["Endpoint"])
+    expect(panel(page, "Settings").get_by_text(proxy.secret, exact=True)).to_be_visible()
+    go(page, "Monitoring")
+    expect(panel(page, "Clients of each gateway")).to_be_visible()
+    go(page, "Change")
+    task(page, "Change the pool: pooler", {"Seconds to wait for a connection": "7"})
+    (group,) = rds.api.describe_db_proxy_target_groups(DBProxyName="pooler")["TargetGroups"]
+    assert group["ConnectionPoolConfig"]["ConnectionBorrowTimeout"] == 7
+    delete(page, "pooler")
+    assert rds.api.describe_db_proxies()["DBProxies"] == []
+    rds.delete("behind")

@@ -24,6 +24,7 @@ const FILES: &[(&str, &str)] = &files![
     "kinds/database.js",
     "kinds/instance.js",
     "kinds/kinds.js",
+    "kinds/proxy.js",
     "kinds/snapshots.js",
     "kinds/table.js",
     "korean.js",

@@ -52,7 +52,7 @@ function flatten(value, path) {
 function fromXml(element) {
   const children = [...element.children];
   if (children.length === 0) return element.textContent;
-  const isList = /(s|List|Target|KeyMetadata)$/.test(element.tagName) && !STRUCTURES.includes(element.tagName);
+  const isList = /(s|List|Target|KeyMetadata|^Auth)$/.test(element.tagName) && !STRUCTURES.includes(element.tagName);
   if (isList && children.every(({ tagName }) => tagName === children[0].tagName)) return children.map(fromXml);
   return Object.fromEntries(children.map((child) => [child.tagName, fromXml(child)]));
 }

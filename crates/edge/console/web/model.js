@@ -1,5 +1,6 @@
 // From the views of `quorate status` to what is drawn: zones, and for each resource its copies and the arrows between them.
 
+import { KINDS } from "./kinds/kinds.js";
 import { part } from "./state.js";
 import { bytes, number, t, term } from "./words.js";
 
@@ -34,7 +35,8 @@ export function zoneOf(node) {
 export function regionView(name) {
   const told = part(`live/status/${name}`);
   if (told?.status) lastKnown.set(name, told);
-  const { status, outlines = [], volumes = [] } = lastKnown.get(name) ?? {};
+  const { status, outlines: all = [], volumes = [] } = lastKnown.get(name) ?? {};
+  const outlines = all.filter((/** @type {Outline} */ { kind }) => !KINDS[kind].onlyTabs);
   const processes = part("live/processes");
   const nodes = nodeViews(name, status, processes);
   const isUp = (/** @type {string} */ node) => nodes.some((one) => one.name === node && one.state === "running");

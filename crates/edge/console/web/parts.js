@@ -24,7 +24,7 @@ export const row = (...children) => h("div", { class: "row" }, ...children);
 export function badge(status) {
   const tone = /^(available|active|ok)$/i.test(status)
     ? "good"
-    : /alarm|fail|full|inaccessible|incompatible/i.test(status)
+    : /alarm|fail|full|inaccessible|incompatible|unavailable/i.test(status)
       ? "bad"
       : "busy";
   return h("span", { class: `badge ${tone}` }, status);

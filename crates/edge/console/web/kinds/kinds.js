@@ -4,6 +4,7 @@ import { t } from "../words.js";
 import { describeCacheCluster, describeGroup, describeServerless } from "./cache.js";
 import { describeCluster } from "./cluster.js";
 import { describeInstance } from "./instance.js";
+import { describeProxy } from "./proxy.js";
 import { describeTable } from "./table.js";
 
 /**
@@ -22,6 +23,7 @@ import { describeTable } from "./table.js";
  * @property {string} dimension The name under which CloudWatch knows it.
  * @property {(Task | false)[]} changes
  * @property {Task} remove
+ * @property {() => HTMLElement[]} [panels] The overview shows them in place of copies and events.
  * @property {Endpoint} [endpoint]
  * @property {Endpoint} [readerEndpoint]
  * @property {boolean} [hasTls]
@@ -34,11 +36,15 @@ import { describeTable } from "./table.js";
  * @typedef {(subject: Subject, region: string, kind: string) => import("../dom.js").Child} Tab
  */
 
-/** @type {Record<string, {title: string, describe: Describe}>} */
+/**
+ * A kind with `onlyTabs` has no data of its own, so the picture leaves it out.
+ * @type {Record<string, {title: string, describe: Describe, onlyTabs?: string[]}>}
+ */
 export const KINDS = {
   "instance": { title: t("RDS: DB instance"), describe: describeInstance },
   "multi-az-cluster": { title: t("RDS: Multi-AZ DB cluster"), describe: describeCluster },
   "aurora": { title: t("Aurora: DB cluster"), describe: describeCluster },
+  "proxy": { title: t("RDS: DB proxy"), describe: describeProxy, onlyTabs: ["overview", "change", "monitoring"] },
   "table": { title: t("DynamoDB: table"), describe: describeTable },
   "replication-group": { title: t("ElastiCache: Redis or Valkey"), describe: describeGroup },
   "cache-cluster": { title: t("ElastiCache: single node"), describe: describeCacheCluster },

@@ -16,7 +16,7 @@ const count = (/** @type {number} */ value) => number(value, 2);
 /** @type {Metric} */
 const CPU = ["CPUUtilization", t("CPU use, in percent")];
 
-/** @type {Record<string, [string, Metric[]]>} A sum is shown per second. */
+/** @type {Record<string, [string, Metric[]]>} By kind, or else by service. A sum is shown per second. */
 const METRICS = {
   rds: [
     "AWS/RDS",
@@ -32,6 +32,15 @@ const METRICS = {
       ["FreeStorageSpace", t("Free storage"), bytes],
       ["VolumeBytesUsed", t("Stored data"), bytes],
       ["ServerlessDatabaseCapacity", t("Serverless capacity, in ACUs")],
+    ],
+  ],
+  proxy: [
+    "AWS/RDS",
+    [
+      ["ClientConnections", t("Clients of each gateway")],
+      ["DatabaseConnections", t("Database connections of each gateway")],
+      ["DatabaseConnectionsCurrentlySessionPinned", t("Pinned connections of each gateway")],
+      ["DatabaseConnectionsBorrowLatency", t("Wait for a connection, in microseconds")],
     ],
   ],
   elasticache: [
@@ -91,9 +100,9 @@ function alarmList(region, isWanted = () => true) {
 export const alarmsView = () => regionNames().map((name) => panel(t("Alarms in {name}", { name }), alarmList(name)));
 
 /** @type {import("../kinds/kinds.js").Tab} */
-export function monitoringTab({ id, arn, service, dimension }, region) {
+export function monitoringTab({ id, arn, service, dimension }, region, kind) {
   const [[Namespace, metrics], [seconds, Period], Dimensions] = [
-    METRICS[service],
+    METRICS[kind] ?? METRICS[service],
     SPANS[span],
     [{ Name: dimension, Value: id }],
   ];

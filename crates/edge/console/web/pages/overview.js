@@ -25,6 +25,7 @@ export function overviewTab(subject, region, kind) {
     ),
   );
   if (kind === "table") return settings;
+  if (subject.panels) return [...subject.panels(), settings];
   const names = [id, ...instances, ...outlines.filter(({ source }) => source === id).map((one) => one.id)];
   const own = (status?.resources ?? []).filter(
     (one) =>

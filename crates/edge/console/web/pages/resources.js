@@ -77,7 +77,11 @@ function resourceList() {
 export function resourcesView([region, kind, id, asked]) {
   if (!id || !Object.hasOwn(KINDS, kind)) return resourceList();
   const draw = (/** @type {Subject} */ subject) => {
-    const own = Object.fromEntries(Object.entries(TABS).filter(([, { when }]) => !when || when(subject, kind)));
+    const own = Object.fromEntries(
+      Object.entries(TABS).filter(
+        ([name, { when }]) => KINDS[kind].onlyTabs?.includes(name) ?? (!when || when(subject, kind)),
+      ),
+    );
     const tab = Object.hasOwn(own, asked) ? asked : "overview";
     const head = row(
       h("h2", { class: "name" }, subject.id),

@@ -10,12 +10,13 @@ use quorate_elasticache::model::{Cache, CacheKind};
 use quorate_rds::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, name_told};
+use quorate_rds::proxies::Proxy;
 
-/// A DB instance, a DB cluster or a cache.
+/// A DB instance, a DB cluster, a DB proxy or a cache.
 #[derive(Debug, Clone, Serialize)]
 pub struct Outline {
     id: String,
-    /// `instance`, `multi-az-cluster`, `aurora`, `replication-group`, `cache-cluster`, `serverless-cache` or `memcached`.
+    /// `instance`, `multi-az-cluster`, `aurora`, `proxy`, `replication-group`, `cache-cluster`, `serverless-cache` or `memcached`.
     kind: &'static str,
     engine: String,
     version: String,
@@ -98,6 +99,21 @@ pub(super) fn of_cluster(stored: &Stored<Cluster>) -> Outline {
                 .values()
                 .flat_map(|member| member.parameters_applied.without_effect.keys()),
         ),
+    }
+}
+
+pub(super) fn of_proxy(stored: &Stored<Proxy>) -> Outline {
+    let proxy = &stored.record;
+    Outline {
+        id: stored.id.clone(),
+        kind: "proxy",
+        engine: proxy.family.as_str().to_lowercase(),
+        version: String::new(),
+        status: String::from("available"),
+        source: None,
+        is_serving: true,
+        endpoint: proxy.endpoints[Proxy::DEFAULT].at,
+        without_effect: BTreeSet::new(),
     }
 }
 

@@ -10,6 +10,7 @@ use quorate_dynamodb::survey::{Surveyor, TableSurvey};
 use quorate_elasticache::model::{Cache, Sentinel, Watched};
 use quorate_rds::clusters::model::{Cluster, Volume};
 use quorate_rds::model::{Instance, MemberReport, Role, name_told};
+use quorate_rds::proxies::Proxy;
 
 use super::caches;
 use super::clusters::{self, ClusterStatus};
@@ -139,6 +140,7 @@ pub async fn region_status(
     let instances = view.list::<Instance>()?;
     let clusters = view.list::<Cluster>()?;
     let stored_volumes = view.list::<Volume>()?;
+    let proxies = view.list::<Proxy>()?;
     let caches = view.list::<Cache>()?;
     let sentinels = view.list::<Sentinel>()?;
     let tables = match surveyor {
@@ -148,6 +150,7 @@ pub async fn region_status(
     let session = |node: &NodeId| sessions.sessions.iter().find(|s| s.node == *node);
     let outlines: Vec<Outline> = (instances.iter().map(outlines::of_instance))
         .chain(clusters.iter().map(outlines::of_cluster))
+        .chain(proxies.iter().map(outlines::of_proxy))
         .chain(caches.iter().map(outlines::of_cache))
         .collect();
     Ok(RegionStatus {
