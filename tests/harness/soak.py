@@ -80,6 +80,8 @@ def run(world, first_names):
     counted, acknowledged = Counter(), Counter()
     while counted.total() < FAULTS:
         began = time.monotonic()
+        if all(program == BINARY for program in region.hosts.programs.values()):
+            load.make_recent()
         load.begin()
         if first or world.draw.random() < ALONE_SHARE:
             played = [play_alone(world, first.pop(0) if first else world.draw.choice(ALONE))]

@@ -16,6 +16,7 @@ from .items import Writers, dynamodb, ids, make_table
 from .ledger import Ledger
 from .mysql import MysqlClusters, MysqlDatabase
 from .poll import Late, until
+from .proxies import Proxy
 from .restores import restore
 
 MADE_S = 240
@@ -36,6 +37,7 @@ class Load:
         self.clusters = {"shelf": Clusters(region), "shop": MysqlClusters(region)}
         self.items = dynamodb(region)
         self.databases, self.running, self.ended = {}, {}, {}
+        self.proxies = []
         self._numbers = itertools.count(1)
 
     def make(self):
@@ -60,6 +62,15 @@ class Load:
         self.group, self.slots = self.caches.wait_group(GROUP), self.caches.wait_group(SLOTS)
         self.durable = self.caches.wait_group(DURABLE)
 
+    def make_recent(self):
+        """Adds the resources that the last release lacks, once. No writer may run."""
+        if self.proxies:
+            return
+        for name, cluster in (("pair", None), ("shop", "shop")):
+            proxy = Proxy(f"{name}-proxy", self.databases[name], cluster).wait_available()
+            self.proxies.append(proxy)
+            self.databases[proxy.name] = proxy.database
+
     def home_of_lone(self):
         """The zone with the only copy of an instance that has no standby."""
         (row,) = self.region.members("lone")
@@ -79,7 +90,10 @@ class Load:
     def begin(self):
         name = f"ledger_{next(self._numbers)}"
         light = {"writers": 1, "pause": PAUSE_S}
-        self.running = {of: Ledger(found, table=name, **light) for of, found in self.databases.items()}
+        # A proxy and its target share a database.
+        self.running = {
+            of: Ledger(found, table=f"{name}_{of.replace('-', '_')}", **light) for of, found in self.databases.items()
+        }
         self.running[TABLE] = Writers(self.region, TABLE, threads=1, pause=PAUSE_S)
         self.running[GROUP] = CacheLedger(primary_of(self.group), prefix=name, **light)
         self.running[SLOTS] = ClusterProbe(self.slots, prefix=name, **light)
@@ -171,7 +185,10 @@ class Load:
             found.append(f"{DURABLE} is not durable")
         if not found and not memcached(self.pages).set("any", "1"):
             found.append(f"{PAGES} does not answer")
-        return found or self._broken_segments()
+        return found or self._unhealthy_targets() or self._broken_segments()
+
+    def _unhealthy_targets(self):
+        return [f"{proxy.name}: {it}" for proxy in self.proxies for it in proxy.health() if it["State"] != "AVAILABLE"]
 
     def _broken_segments(self):
         """Copies of clusters' volumes that are not whole: another disk must not be lost before."""
