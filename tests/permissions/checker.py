@@ -88,6 +88,9 @@ def _has_passed(steps):
             return False
         # With more members, the state of one of the user's own resources may be checked before the Deny.
         return bool(_ADMITTED.match(first.error)) and (call.service == "dynamodb" or len(call.arguments) == 1)
+    # Another region has no such stack, and deleting an absent one succeeds. `check_state` would see a deletion.
+    if call.operation == "DeleteStack" and Trait.MISDIRECTED in call.traits:
+        return False
     if Trait.DEFERRED in call.traits:
         return not any(step.is_refused for step in steps)
     # Some descriptions answer a spelling that they do not take with an empty list.

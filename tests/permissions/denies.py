@@ -45,6 +45,7 @@ class ByArn(Deny):
         if self.form == "pattern":
             patterns = [arn(service, f"*:{THEIRS}-*", "*") for service in ("rds", "elasticache")]
             by_name = [ref for ref in arns if KINDS[ref.kind].service in ("rds", "elasticache")]
+            by_name = [ref for ref in by_name if not KINDS[ref.kind].has_opaque_arn]
             arns = patterns + [ref for ref in arns if ref not in by_name or ref.spelling != "arn"]
         # A policy holds 6,144 characters.
         return [deny("*", arns[first : first + 40]) for first in range(0, len(arns), 40)]

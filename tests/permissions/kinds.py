@@ -21,6 +21,8 @@ class Kind:
     tenants: tuple = (MINE, THEIRS)
     # The spellings that a Deny by ARN lists.
     arns: tuple = ("arn",)
+    # Its ARN has a generated id, so no pattern of names matches it.
+    has_opaque_arn: bool = False
     is_tagged: bool = True
     # Its data is under its tenant's KMS key.
     is_encrypted: bool = False
@@ -34,6 +36,7 @@ class Kind:
 _engine = partial(Kind, regions=(EAST,), is_encrypted=True, is_slow=True)
 _table = partial(Kind, "dynamodb", delete="DeleteTable", arns=("arn", "indexes"), has_table_policy=True)
 _of_table = partial(Kind, "dynamodb", is_tagged=False, is_copy=True)
+_of_proxy = partial(Kind, "rds", regions=(EAST,), has_opaque_arn=True)
 _entity = partial(Kind, "iam", regions=(EAST,))
 
 KINDS = {
@@ -63,6 +66,9 @@ KINDS = {
     "og": Kind("rds", databases.options, "DeleteOptionGroup"),
     "subgrp": Kind("rds", databases.subnets, "DeleteDBSubnetGroup"),
     "es": Kind("rds", databases.subscription, "DeleteEventSubscription"),
+    "proxy": _of_proxy(databases.proxy, "DeleteDBProxy"),
+    "proxy-endpoint": _of_proxy(databases.proxy_endpoint, "DeleteDBProxyEndpoint"),
+    "target-group": _of_proxy(databases.target_group),
     "cache-snapshot": _engine("elasticache", caches.snapshot, "DeleteSnapshot"),
     "serverless-snapshot": _engine("elasticache", caches.serverless_snapshot, "DeleteServerlessCacheSnapshot"),
     "cache-pg": Kind("elasticache", caches.parameters, "DeleteCacheParameterGroup"),

@@ -6,7 +6,7 @@ from harness.aws import MASTER, PASSWORD
 from harness.database import Database
 
 from .make_small import LOGIN
-from .values import AURORA, CLASS, INSTANCE, SELECT, SUBNETS, TOPIC
+from .values import AURORA, CLASS, INSTANCE, SELECT, SUBNETS, TOPIC, proxy_with
 
 
 def described(api, noun, name):
@@ -161,3 +161,23 @@ def subscription(site):
         SubscriptionName=site.name, SnsTopicArn=TOPIC, SourceType="db-instance", Tags=site.tags
     )
     return {"arn": made["EventSubscription"]["EventSubscriptionArn"]}
+
+
+def proxy(site):
+    made = site.api("rds").create_db_proxy(
+        DBProxyName=site.name, **proxy_with(site.of("secret", "arn")), Tags=site.tags
+    )
+    return {"arn": made["DBProxy"]["DBProxyArn"]}
+
+
+def proxy_endpoint(site):
+    made = site.api("rds").create_db_proxy_endpoint(
+        DBProxyName=site.of("proxy"), DBProxyEndpointName=site.name, VpcSubnetIds=SUBNETS, Tags=site.tags
+    )
+    return {"arn": made["DBProxyEndpoint"]["DBProxyEndpointArn"]}
+
+
+def target_group(site):
+    (found,) = site.api("rds").describe_db_proxy_target_groups(DBProxyName=site.of("proxy"))["TargetGroups"]
+    site.api("rds").add_tags_to_resource(ResourceName=found["TargetGroupArn"], Tags=site.tags)
+    return {"arn": found["TargetGroupArn"]}

@@ -9,7 +9,7 @@ from .calls import BUCKET, EAST, MINE, SPARE, THEIRS, Call, Fresh, Ref, Trait, o
 from .kinds import KINDS
 from .make_tables import import_of
 from .slots import KEY, TABLE
-from .values import SCHEDULE, SCHEMA, UNITS, WRITE_UNITS
+from .values import SCHEDULE, SCHEMA, UNITS, WRITE_UNITS, proxy_with
 
 COPIES = Trait.USES_DATA | Trait.SLOW
 _NONE = {"MinCapacity": 0, "MaxCapacity": 1}
@@ -123,6 +123,17 @@ def dynamic_reference(rng, tenant):
     return Call("cloudformation", "CreateStack", aim.region, arguments, aim, Trait.DEFERRED | Trait.USES_DATA)
 
 
+def secret_for_proxy(rng, tenant):
+    aim = Ref(rng.choice(["secret", "master-secret"]), tenant, EAST, rng.choice(["arn", "partial-arn"]))
+    operation, arguments = rng.choice(
+        [
+            ("CreateDBProxy", {"DBProxyName": Fresh("proxy"), **proxy_with(aim)}),
+            ("ModifyDBProxy", {"DBProxyName": Ref("proxy", MINE, EAST), "Auth": [{"SecretArn": aim}]}),
+        ]
+    )
+    return Call("rds", operation, EAST, arguments, aim, Trait.USES_DATA)
+
+
 def page(rng, tenant, name):
     aim = Ref(rng.choice(["db", "cluster"]), tenant, EAST)
     question = {"backups": [EAST, aim], "logs": f"{EAST}{rng.choice('abc')}-1", "watch": None}[name]
@@ -141,4 +152,5 @@ NESTED = [
     schedule,
     experiment,
     dynamic_reference,
+    secret_for_proxy,
 ]

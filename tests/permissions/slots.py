@@ -47,7 +47,9 @@ _SLOTS = {
         "PhysicalResourceId": by("part", "stack"),
     },
     "lambda": {"UUID": by("name", "mapping"), "Resource": by("arn", "mapping"), "EventSourceArn": by("arn", "stream")},
-    "resourcegroupstaggingapi": {"ResourceARNList": by("arn", "table", "pg", "cache-pg", "secret", "alarm", "key")},
+    "resourcegroupstaggingapi": {
+        "ResourceARNList": by("arn", "table", "pg", "proxy", "cache-pg", "secret", "alarm", "key")
+    },
     "cloudwatch": {"AlarmName AlarmNames": by("name", "alarm"), "ResourceARN": by("arn", "alarm")},
     "dynamodb": {
         "TableName SourceTableName GlobalTableName": TABLE,
@@ -111,7 +113,7 @@ _SLOTS = {
         "CreateAlias.AliasName": Slot(("alias",), (), is_new=True),
     },
     "rds": {
-        "ResourceName": by("arn", *_OF_RDS.split()),
+        "ResourceName": by("arn", *_OF_RDS.split(), "proxy", "proxy-endpoint", "target-group"),
         "ResourceIdentifier ReplicationSourceIdentifier": by("arn", "cluster", "db"),
         "ResourceArn": by("arn", "cluster"),
         "DBInstanceIdentifier": named("db", "writer"),
@@ -131,6 +133,10 @@ _SLOTS = {
         "OptionGroupName": named("og"),
         "DBSubnetGroupName": named("subgrp"),
         "SubscriptionName": named("es"),
+        "DBProxyName": Slot(("proxy",), ("name", "capitals")),
+        "DBProxyEndpointName": Slot(("proxy-endpoint",), ("name", "capitals")),
+        "DBInstanceIdentifiers": named("db"),
+        "DBClusterIdentifiers": named("cluster"),
         "KmsKeyId MasterUserSecretKmsKeyId": KEY,
         "CreateDBInstance.DBInstanceIdentifier CreateDBInstanceReadReplica.DBInstanceIdentifier": new("db"),
         "RestoreDBInstanceFromDBSnapshot.DBInstanceIdentifier TargetDBInstanceIdentifier": new("db"),
@@ -147,6 +153,8 @@ _SLOTS = {
         "CreateOptionGroup.OptionGroupName": new("og"),
         "CreateDBSubnetGroup.DBSubnetGroupName": new("subgrp"),
         "CreateEventSubscription.SubscriptionName": new("es"),
+        "CreateDBProxy.DBProxyName": new("proxy"),
+        "CreateDBProxyEndpoint.DBProxyEndpointName": new("proxy-endpoint"),
     },
     "rds-data": {"resourceArn": by("arn", "cluster"), "secretArn": by("arn", "secret", "master-secret")},
     "secretsmanager": {
@@ -171,6 +179,7 @@ ONE_OF = by_word(
             "SourceDbiResourceId",
             "SourceDBInstanceAutomatedBackupsArn",
         ),
+        "RegisterDBProxyTargets DeregisterDBProxyTargets": ("DBInstanceIdentifiers", "DBClusterIdentifiers"),
         "Decrypt ReEncrypt": ("CiphertextBlob",),
     }
 )
@@ -200,12 +209,13 @@ NO_SLOTS = words(
     """AccessKeyId AlarmContributorId CacheNodeIdsToReboot CacheNodeIdsToRemove DatabaseName DBName ExpectedRevisionId
     GrantId IndexName LogFileName MoveToVersionId NodeGroupId PolicyName PolicyNames PrimaryClusterId
     RemoveFromVersionId ScheduledActionName ScheduledActionNames ShardId SnapshottingClusterId targetName
-    ThresholdMetricId transactionId UserGroupIdsToRemove VersionId """
+    ThresholdMetricId transactionId UserGroupIdsToRemove VersionId TargetGroupName """
     # Names to give, and places in lists.
     """BackupName CreateGrant.Name CreateUser.UserName ExclusiveStartBackupArn ExclusiveStartGlobalTableName
     ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName FinalDBSnapshotIdentifier
     FinalSnapshotIdentifier FinalSnapshotName NewDBClusterIdentifier NewDBInstanceIdentifier NewGroupName NewUserName
-    RoleSessionName CreateChangeSet.ChangeSetName ExportName LogicalResourceId """
+    RoleSessionName CreateChangeSet.ChangeSetName ExportName LogicalResourceId NewDBProxyName NewDBProxyEndpointName
+    NewName """
     # Words.
     """ActionNames AttributeName CallerArn CharacterSetName EngineName ExpressionAttributeNames ExternalId FeatureName
     GetAction.id MetricName NcharCharacterSetName PolicyArns RegionName ResourceArns ServiceName SourceIdentifier
@@ -217,7 +227,7 @@ NO_SLOTS = words(
     GlobalReplicationGroupId GlobalTableSourceArn MonitoringRoleArn NotificationTopicArn ParentsOfAlarmName
     PerformanceInsightsKMSKeyId PreferredOutpostArn PreferredOutpostArns RoleARN RoleArn roleArn RotationLambdaARN
     S3BucketName S3SseKmsKeyId SecurityGroupIds SnapshotArns SnsTopicArn SubnetIds TdeCredentialArn
-    VpcSecurityGroupIds XksKeyId FunctionName KMSKeyArn NotificationARNs StackSetName StreamArn"""
+    VpcSecurityGroupIds VpcSubnetIds XksKeyId FunctionName KMSKeyArn NotificationARNs StackSetName StreamArn"""
 )
 _LIKE_A_SLOT = re.compile(r"(Name|Id|^id|Identifier|Arn|ARN)s?(To[A-Z]\w+)?$")
 

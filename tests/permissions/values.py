@@ -66,6 +66,11 @@ TRACKING = {
 SELECT = "select note from notes"
 _METRIC = {"Metric": {"Namespace": "Shop", "MetricName": "Errors"}, "Period": 60, "Stat": "Sum"}
 
+
+def proxy_with(secret):
+    return {"EngineFamily": "POSTGRESQL", "Auth": [{"SecretArn": secret}], "RoleArn": ROLE, "VpcSubnetIds": SUBNETS}
+
+
 # Required members. Any other gets a sample of its shape.
 _VALUES = {
     "application-autoscaling": READ_UNITS,
@@ -113,7 +118,8 @@ _VALUES = {
         "ApplyAction": "db-upgrade",
         "OptInType": "undo-opt-in",
         "EndpointType": "ANY",
-        "SubnetIds": SUBNETS,
+        "SubnetIds VpcSubnetIds": SUBNETS,
+        "TargetGroupName": "default",
         "SnsTopicArn": TOPIC,
         "SourceIdentifier": Ref("db", MINE, EAST),
         "LogFileName": Part("db", "log"),
@@ -177,6 +183,7 @@ _EXTRAS = {
         },
         "CreateDBInstance.DBClusterIdentifier": {**CLASS, **AURORA},
         "CreateDBCluster.ReplicationSourceIdentifier RestoreDBClusterFromSnapshot": AURORA,
+        "CreateDBProxy": proxy_with(Ref("secret", MINE, EAST, "arn")),
         "DeleteDBInstance DeleteDBCluster": {"SkipFinalSnapshot": True},
         "DescribeDBParameters DescribeDBClusterParameters": {"Source": "user"},
         "DescribeEvents": {"SourceType": "db-instance"},
@@ -184,6 +191,9 @@ _EXTRAS = {
         "ModifyDBInstance.MasterUserSecretKmsKeyId": {"ManageMasterUserPassword": True},
         "ModifyDBCluster.MasterUserSecretKmsKeyId": {"ManageMasterUserPassword": True},
         "ModifyDBClusterEndpoint": {"EndpointType": "READER"},
+        "ModifyDBProxy": {"IdleClientTimeout": 60},
+        "ModifyDBProxyEndpoint": {"VpcSecurityGroupIds": ["sg-2"]},
+        "ModifyDBProxyTargetGroup": {"ConnectionPoolConfig": {"MaxConnectionsPercent": 50}},
         "ModifyDBSnapshotAttribute ModifyDBClusterSnapshotAttribute": {"ValuesToAdd": ["210987654321"]},
         "ModifyEventSubscription": {"Enabled": False},
         "ModifyOptionGroup": {"OptionsToRemove": ["SOME"]},
