@@ -10,8 +10,9 @@ from botocore import xform_name
 from harness import models
 from harness.aurora import Clusters
 from harness.aws import client, error_of
+from harness.cache_tours import tour_elasticache
 from harness.poll import until
-from harness.tours import MULTI_AZ, OF_AURORA, tour_elasticache, tour_rds
+from harness.tours import MULTI_AZ, OF_AURORA, tour_rds
 
 LISTED = tomllib.loads(Path(__file__).with_name("members.toml").read_text())
 # A marker that the service gave out is needed for a second page: tests of paging have them.
