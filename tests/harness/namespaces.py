@@ -11,6 +11,7 @@ from pathlib import Path
 
 from . import processes
 from .disks import Disk
+from .poll import until
 from .region import BINARY, TMP
 
 # A neighbour that does not exist: what is sent there is lost, as on a cut cable.
@@ -184,14 +185,19 @@ class Hosts:
         return "\n".join(texts)
 
     def close(self):
-        for address in self.addresses:
-            for pid in self.pids(address):
+        def none_left():
+            left = [pid for address in self.addresses for pid in self.pids(address)]
+            for pid in left:
                 processes.send(pid, signal.SIGKILL)
+            return not left
+
+        until(none_left, 60, "the hosts' processes have ended")
         for process in self.running.values():
             process.wait()
         for space in [f"{self.tag}-hub", *map(self.space, self.addresses)]:
             _ip("netns", "del", space, check=False)
         for disk in self.disks.values():
             disk.unmount()
-        subprocess.run(["umount", self.folder], check=True)
+        # An exiting process leaves its namespace before its files are released.
+        until(lambda: subprocess.run(["umount", self.folder], check=False).returncode == 0, 30, "the folder is unmounted")
         shutil.rmtree(self.folder, ignore_errors=True)
