@@ -70,6 +70,8 @@ pub(crate) fn spawn_controllers(
         SecretsController(&MasterPasswords),
     ));
     tasks.spawn(run_controller(replica.clone(), quorate_kms::KeyController));
+    let deployments = quorate_rds::blue_green::DeploymentController::new(owner.clone());
+    tasks.spawn(run_controller(replica.clone(), deployments));
     let locks = quorate_rds::controller::KeyLockController(owner.clone());
     tasks.spawn(run_controller(replica.clone(), locks));
     tasks.spawn(forget_old_events::<quorate_rds::model::Event>(

@@ -9,6 +9,7 @@ mod cgroup;
 mod checksums;
 mod clock;
 mod confine;
+mod cutover;
 mod discover_cache;
 pub mod durable;
 mod error;
@@ -45,6 +46,7 @@ pub use cgroup::{Limits, Unlimited, enable_limits};
 pub use checksums::{Checksums, Comparison, Part, Rotation};
 pub use clock::Deadline;
 pub use confine::{Confinement, Means, owners};
+pub use cutover::{Cutover, PendingChecksum, Position, SequenceValue, Subscription, TableSpec};
 pub use discover_cache::{
     MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
 };

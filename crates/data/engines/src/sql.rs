@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
+use crate::Cutover;
 use crate::{
     Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation, SettingsTaken,
 };
@@ -66,6 +67,9 @@ pub struct Activity {
 pub trait SqlServer: Any + Send + Sync {
     /// Its process.
     fn process(&self) -> &EngineProcess;
+
+    /// Its part in switchovers.
+    fn cutover(&self) -> &dyn Cutover;
 
     /// Where it listens.
     async fn address(&self) -> SocketAddr;

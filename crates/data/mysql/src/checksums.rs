@@ -24,7 +24,7 @@ const SETTLE: Duration = Duration::from_millis(200);
 /// How often MySQL's snapshot is taken anew, if a transaction was being committed meanwhile.
 const ATTEMPTS_MAX: u32 = 50;
 
-const SESSION: &str =
+pub(crate) const SESSION: &str =
     "SET SESSION sql_mode = '', time_zone = '+00:00', lock_wait_timeout = 1, NAMES utf8mb4";
 /// No snapshot covers a sequence of MariaDB.
 const TABLES: &str = "SELECT table_schema, table_name, engine, avg_row_length FROM information_schema.tables \
@@ -34,7 +34,7 @@ const TABLES: &str = "SELECT table_schema, table_name, engine, avg_row_length FR
 const CASCADED: &str = "SELECT constraint_schema, table_name FROM information_schema.referential_constraints \
     WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')";
 /// The other engines keep their rows elsewhere, or lose them at each start.
-const KEEP_ROWS: [&str; 3] = ["InnoDB", "MyISAM", "Aria"];
+pub(crate) const KEEP_ROWS: [&str; 3] = ["InnoDB", "MyISAM", "Aria"];
 /// The types whose order is the same in an index as in a comparison with a text.
 const KEY_TYPES: &str = "'tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'decimal', 'char', 'varchar', 'binary', \
     'varbinary', 'date', 'datetime', 'timestamp', 'uuid'";
@@ -316,12 +316,12 @@ async fn one(session: &AdminConnection, query: &str) -> Result<String, EngineErr
     Ok(first(&session.ask(DOING, query).await?))
 }
 
-fn first(rows: &[Row]) -> String {
+pub(crate) fn first(rows: &[Row]) -> String {
     rows.first().map(|row| column(row, 0)).unwrap_or_default()
 }
 
 /// Empty for NULL.
-fn column(row: &Row, at: usize) -> String {
+pub(crate) fn column(row: &Row, at: usize) -> String {
     match row.as_ref(at) {
         Some(Value::Bytes(bytes)) => String::from_utf8_lossy(bytes).into_owned(),
         _ => String::new(),

@@ -46,6 +46,15 @@ impl GtidSet {
             .sum()
     }
 
+    /// How many of its transactions `other` lacks.
+    pub(crate) fn count_beyond(&self, other: &GtidSet) -> u64 {
+        let mut both = other.clone();
+        for (server, ranges) in &self.0 {
+            ranges.iter().for_each(|range| both.add(server, *range));
+        }
+        both.count() - other.count()
+    }
+
     /// Whether it has every transaction of `other`.
     pub(crate) fn covers(&self, other: &GtidSet) -> bool {
         other.0.iter().all(|(server, ranges)| {

@@ -21,6 +21,7 @@ mod clone;
 mod collations;
 mod config;
 mod copy;
+mod cutover;
 mod error;
 mod event_orders;
 mod events;

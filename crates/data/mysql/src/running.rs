@@ -264,6 +264,9 @@ impl RunningMysql {
             *replicates = false;
         }
         self.set_limit("follows", false).await?;
+        if held.aurora.is_some() && self.additions.plugins.is_some() {
+            self.run(doing, "SET GLOBAL aurora_reads = 0").await?;
+        }
         self.outcome.lock().await.is_full = false;
         self.take(&held, READ_ONLY).await?;
         wake_events(self, &EventOrders::default()).await?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use quorate_engines::Cutover;
 use quorate_engines::{
     Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
     SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
@@ -29,6 +30,10 @@ pub fn admin_password() -> String {
 
 #[async_trait]
 impl SqlServer for RunningMysql {
+    fn cutover(&self) -> &dyn Cutover {
+        self
+    }
+
     fn process(&self) -> &EngineProcess {
         self.process()
     }

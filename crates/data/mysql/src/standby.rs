@@ -19,7 +19,7 @@ use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 
 /// What all accounts of standbys begin with.
-const USER_PREFIX: &str = "rdsstandby_";
+pub(crate) const USER_PREFIX: &str = "rdsstandby_";
 /// How long a commit waits in all: ten years, in milliseconds.
 pub(crate) const FOREVER_MS: &str = "315360000000";
 /// The most that MySQL takes: seven weeks. A writer that has lost its node for so long is long dead.

@@ -21,7 +21,7 @@ const ATTEMPTS_MAX: u32 = 20;
 const DATABASES: &str = "SELECT datname::text FROM pg_database
      WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 AND datname >= $1::text::name ORDER BY datname LIMIT $2";
 /// Everything that a value's text depends on, and the limits that a user may have set for the database.
-const SESSION: &str = "SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'postgres'; SET extra_float_digits = 3;
+pub(crate) const SESSION: &str = "SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'postgres'; SET extra_float_digits = 3;
     SET bytea_output = 'hex'; SET lc_monetary = 'C'; SET max_parallel_workers_per_gather = 0; SET jit = off;
     SET idle_in_transaction_session_timeout = 0; SET idle_session_timeout = 0; SET lock_timeout = 1000";
 const TABLES: &str = "SELECT name FROM (SELECT format('%I.%I', n.nspname, c.relname) COLLATE \"C\" AS name

@@ -47,6 +47,8 @@ const DEFAULTS: [(&str, &str); 12] = [
 /// The parameter that this program's modules share with the user's own libraries.
 pub(crate) const PRELOAD: &str = "shared_preload_libraries";
 
+/// Set while no client may connect. The server knows it only as a placeholder.
+pub(crate) const CLOSED: &str = "rds.closed";
 /// Words that would be directives, not settings.
 const DIRECTIVES: [&str; 3] = ["include", "include_dir", "include_if_exists"];
 
@@ -239,6 +241,9 @@ impl PostgresConfig {
             // Gateways ask so whether the server lets anybody in. There is no such role.
             format!("hostnossl {ADMIN_DATABASE} rdsprobe  all scram-sha-256"),
         ];
+        if self.parameters.contains_key(CLOSED) {
+            rules.push(String::from("host    all         all  all reject"));
+        }
         // With `md5` the server still uses SCRAM for each password that is stored for it.
         let method = match self.parameters.get("rds.accepted_password_auth_method") {
             Some(accepted) if accepted.eq_ignore_ascii_case("scram") => "scram-sha-256",

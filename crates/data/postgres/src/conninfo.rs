@@ -70,7 +70,7 @@ impl Upstream {
 }
 
 /// A value as libpq reads it: in quotes, with quotes and backslashes escaped.
-fn quote(value: &str) -> String {
+pub(crate) fn quote(value: &str) -> String {
     format!("'{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 

@@ -13,6 +13,7 @@ mod checksums;
 mod config;
 mod conninfo;
 mod controldata;
+mod cutover;
 mod discover;
 mod error;
 mod lag;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use quorate_engines::Cutover;
 use quorate_engines::{
     Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
     SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
@@ -17,6 +18,10 @@ use crate::{
 
 #[async_trait]
 impl SqlServer for RunningPostgres {
+    fn cutover(&self) -> &dyn Cutover {
+        self
+    }
+
     fn process(&self) -> &EngineProcess {
         self.process()
     }

@@ -20,8 +20,7 @@ impl Unsupported {
 /// Of RDS and Aurora.
 #[rustfmt::skip]
 pub const RDS: Unsupported = Unsupported(&[
-    (&["BlueGreen"], "Rehearse on a clone or a restored snapshot, then modify the database."),
-    (&["GlobalCluster", "SwitchoverReadReplica"], "Create a read replica in the other region, and promote it."),
+    (&["SwitchoverReadReplica"], "Create a read replica in the other region, and promote it."),
     (&["Backtrack", "Branch"], "Use RestoreDBClusterToPointInTime."),
     (&["DBSecurityGroup"], "Use the hosts' firewall."),
     (&["Reserved", "CapacityReservation", "AccountAttributes"], "Nothing is billed or reserved here."),

@@ -4,6 +4,7 @@
 
 pub mod agent;
 pub mod api;
+pub mod blue_green;
 pub mod catalogue;
 pub mod clusters;
 pub mod controller;

@@ -38,6 +38,9 @@ impl WantedParameters {
             let setting = of_class.settings.entry((*name).to_owned());
             setting.or_insert_with(|| (*value).to_owned());
         }
+        instance
+            .access
+            .restrict(instance.program(), &mut of_class.settings);
         Ok(WantedParameters {
             token_logins: settings.iam_authentication,
             ..of_class

@@ -19,7 +19,7 @@ typedef struct charset_info_st charset_info_st;
 
 /* plugin.h */
 enum { STORAGE_ENGINE = 1, DAEMON = 3, INFORMATION_SCHEMA = 4 };
-enum { BOOL = 1, TEXT = 5, READ_ONLY = 0x200, NOT_SHOWN = 0x400 };
+enum { BOOL = 1, TEXT = 5, READ_ONLY = 0x200 };
 enum { LICENSE_GPL = 1, STABLE = 5 };
 
 typedef struct
@@ -111,7 +111,7 @@ static Variable *variables[] = {
 	&(Variable){TEXT | READ_ONLY, "server_id", "The DB instance identifier.", NULL, NULL, &server_id, ""},
 	&(Variable){TEXT | READ_ONLY, "version", "The engine version of the cluster.", NULL, NULL, &version, ""},
 	&(Variable){TEXT, "members", "The cluster's members.", NULL, take_members, &members_told, ""},
-	&(Variable){BOOL | READ_ONLY | NOT_SHOWN, "reads", "Whether this member is read-only.", NULL, NULL, &reads, NULL},
+	&(Variable){BOOL, "reads", "Whether this member is read-only.", NULL, NULL, &reads, NULL},
 	NULL
 };
 

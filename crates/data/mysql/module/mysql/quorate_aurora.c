@@ -72,7 +72,7 @@ static Variable *variables[] = {
 	&(Variable){TEXT | READ_ONLY, "server_id", "The DB instance identifier.", NULL, NULL, &server_id, ""},
 	&(Variable){TEXT | READ_ONLY, "version", "The engine version of the cluster.", NULL, NULL, &version, ""},
 	&(Variable){TEXT, "members", "The cluster's members.", NULL, take_members, &members_told, ""},
-	&(Variable){BOOL | READ_ONLY | NOT_SHOWN, "reads", "Whether this member is read-only.", NULL, NULL, &reads, NULL},
+	&(Variable){BOOL, "reads", "Whether this member is read-only.", NULL, NULL, &reads, NULL},
 	NULL
 };
 

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
+use mysql_async::SslOpts;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder, Row};
 use quorate_base::UnixMillis;
@@ -13,15 +14,17 @@ use super::halt::Halt;
 use super::orders::{Order, commit_if, halted, note, quoted, reached};
 use super::source::SourceLog;
 use super::translate::{Step, Translator};
+use crate::REPLICATION_USER;
 use crate::accounts::master_privileges;
 use crate::flavour::Flavour;
+use crate::follow::client_tls;
 use crate::running::RunningMysql;
 use crate::standby::{NO_SUCH_TABLE, briefly};
 use crate::writes::UNLOGGED;
 
 const DOING: &str = "follow an external source";
 /// A source may send any statement, so it does not get the administrator's session.
-const APPLIER_USER: &str = "rdsapplier";
+pub(crate) const APPLIER_USER: &str = "rdsapplier";
 /// The least time between two attempts at one order.
 const RETRY_AFTER: Duration = Duration::from_secs(3);
 /// How often a transaction that waits for its delay looks for another order.
@@ -68,7 +71,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => return Ok(()),
         rows => rows?,
     };
-    let Some(Order { turn, .. }) = Order::of(&rows) else {
+    let Some(Order { turn, user, .. }) = Order::of(&rows) else {
         return Ok(());
     };
     if applying
@@ -77,8 +80,10 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
     {
         return Ok(());
     }
+    let is_green = user == REPLICATION_USER;
     let applier = Applier {
-        account: make_account(server).await?,
+        account: make_account(server, is_green).await?,
+        own_tls: is_green.then(|| client_tls(&server.paths().client_tls())),
         flavour: server.flavour(),
         server_id: server.config().await.server_id,
         owner: owner.to_owned(),
@@ -94,9 +99,12 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
 }
 
 /// The account is this server's alone, comes in over the Unix socket, and has a new password for each attempt.
-async fn make_account(server: &RunningMysql) -> Result<OptsBuilder, EngineError> {
+async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuilder, EngineError> {
     let password = hex::encode(rand::random::<[u8; 16]>());
     let replays = match server.flavour() {
+        // A green side is read-only for everybody else.
+        Flavour::Mariadb if is_green => "BINLOG REPLAY, READ_ONLY ADMIN",
+        Flavour::Mysql if is_green => "REPLICATION_APPLIER, CONNECTION_ADMIN",
         Flavour::Mariadb => "BINLOG REPLAY",
         Flavour::Mysql => "REPLICATION_APPLIER",
     };
@@ -120,6 +128,8 @@ async fn make_account(server: &RunningMysql) -> Result<OptsBuilder, EngineError>
 
 struct Applier {
     account: OptsBuilder,
+    /// Set if the source is the blue side of a deployment.
+    own_tls: Option<SslOpts>,
     flavour: Flavour,
     server_id: u32,
     owner: String,
@@ -131,7 +141,8 @@ impl Applier {
         let mut session = Conn::new(self.account.clone()).await?;
         let order = self.take_order(&mut session).await?;
         let packet: Option<usize> = session.query_first("SELECT @@max_allowed_packet").await?;
-        let mut log = SourceLog::open(&order, self.flavour, self.server_id).await?;
+        let mut log =
+            SourceLog::open(&order, self.flavour, self.server_id, self.own_tls.clone()).await?;
         let mut event = log.next().await?;
         order
             .commit(&mut session, "state = 'running', errno = 0, error = NULL")

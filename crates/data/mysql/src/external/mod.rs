@@ -15,8 +15,8 @@ mod source;
 mod statement;
 mod translate;
 
-pub(crate) use applier::Applying;
 pub use applier::keep_external_source;
-pub(crate) use orders::TABLES;
+pub(crate) use applier::{APPLIER_USER, Applying};
+pub(crate) use orders::{PROGRESS, SOURCE, TABLES};
 pub(crate) use procedures::procedures;
 pub(crate) use statement::Fields;

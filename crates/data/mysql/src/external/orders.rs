@@ -10,8 +10,8 @@ use super::place::Place;
 use crate::follow::text;
 
 /// Apart from the progress, so that the password is not logged again with each transaction.
-pub(super) const SOURCE: &str = "mysql.rds_external_source";
-pub(super) const PROGRESS: &str = "mysql.rds_external_progress";
+pub(crate) const SOURCE: &str = "mysql.rds_external_source";
+pub(crate) const PROGRESS: &str = "mysql.rds_external_progress";
 
 /// What makes the tables.
 pub(crate) const TABLES: [&str; 3] = [

@@ -30,8 +30,9 @@ impl SourceLog {
         order: &Order,
         flavour: Flavour,
         follower: u32,
+        own_tls: Option<SslOpts>,
     ) -> Result<SourceLog, Halt> {
-        let opened = timeout(CONNECT_MAX, ask(order, flavour, follower)).await;
+        let opened = timeout(CONNECT_MAX, ask(order, flavour, follower, own_tls)).await;
         opened.map_err(Halt::unreachable)?.map(SourceLog)
     }
 
@@ -44,7 +45,12 @@ impl SourceLog {
     }
 }
 
-async fn ask(order: &Order, flavour: Flavour, follower: u32) -> Result<BinlogStream, Halt> {
+async fn ask(
+    order: &Order,
+    flavour: Flavour,
+    follower: u32,
+    own_tls: Option<SslOpts>,
+) -> Result<BinlogStream, Halt> {
     // As at AWS, the connection is encrypted and the certificate is not checked: the procedures take no authority.
     let tls = SslOpts::default()
         .with_danger_accept_invalid_certs(true)
@@ -56,7 +62,7 @@ async fn ask(order: &Order, flavour: Flavour, follower: u32) -> Result<BinlogStr
         .pass(Some(&order.password))
         .prefer_socket(false)
         .max_allowed_packet(Some(EVENT_BYTES_MAX))
-        .ssl_opts(order.tls.then_some(tls));
+        .ssl_opts(own_tls.or(order.tls.then_some(tls)));
     let mut source = Conn::new(options).await.map_err(Halt::of_source)?;
     let told = source
         .query_first("SELECT VERSION(), @@GLOBAL.server_id")

@@ -12,6 +12,7 @@ use super::place::{Gtid, Place};
 use super::statement::{self, Fields};
 use crate::admin::identifier;
 use crate::flavour::Flavour;
+use crate::standby::USER_PREFIX;
 
 /// Kinds of events. Those from 160 on are MariaDB's.
 mod kind {
@@ -224,7 +225,7 @@ impl Translator {
         } else if sql == b"ROLLBACK" {
             self.run(sql);
             self.is_open = false;
-        } else if !self.skips && !begins(sql, &HOUSEKEEPING) {
+        } else if !self.skips && !begins(sql, &HOUSEKEEPING) && !is_about_standby(sql) {
             self.run_statement(event, &query)?;
         }
         if !self.is_open {
@@ -355,4 +356,17 @@ fn unsupported(what: &str) -> Halt {
     Halt::fatal(format!(
         "The source has logged {what}, which cannot be replicated"
     ))
+}
+
+/// The account of a source's standby means nothing here.
+fn is_about_standby(sql: &[u8]) -> bool {
+    begins(
+        sql,
+        &[
+            "CREATE USER",
+            "ALTER USER",
+            "DROP USER",
+            "GRANT REPLICATION",
+        ],
+    ) && String::from_utf8_lossy(sql).contains(USER_PREFIX)
 }

@@ -12,4 +12,5 @@ pub use follower::{
 };
 pub(crate) use follower::{set_delay, text};
 pub(crate) use mariadb::sequence;
+pub(crate) use mysql::client_tls;
 pub(crate) use mysql::{executed_by, transactions};

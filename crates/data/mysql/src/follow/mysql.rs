@@ -66,22 +66,26 @@ async fn more_than(server: &RunningMysql, source: &Source) -> Result<String, Eng
     Ok(one_line(&text(&more, "more").unwrap_or_default()))
 }
 
+/// TLS with a follower's certificate.
+pub(crate) fn client_tls(files: &TlsFiles) -> SslOpts {
+    let identity = ClientIdentity::new(files.cert.clone().into(), files.key.clone().into());
+    SslOpts::default()
+        .with_root_certs(vec![files.ca.clone().into()])
+        .with_disable_built_in_roots(true)
+        .with_client_identity(Some(identity))
+}
+
 /// The transactions that the server at an address has.
 pub(crate) async fn executed_by(
     address: SocketAddr,
     tls: &TlsFiles,
 ) -> Result<String, EngineError> {
-    let identity = ClientIdentity::new(tls.cert.clone().into(), tls.key.clone().into());
-    let tls = SslOpts::default()
-        .with_root_certs(vec![tls.ca.clone().into()])
-        .with_disable_built_in_roots(true)
-        .with_client_identity(Some(identity));
     let options = OptsBuilder::default()
         .ip_or_hostname(address.ip().to_string())
         .tcp_port(address.port())
         .user(Some(REPLICATION_USER))
         .prefer_socket(false)
-        .ssl_opts(tls);
+        .ssl_opts(client_tls(tls));
     let asking = async {
         let mut connection = Conn::new(options).await?;
         let set: Option<String> = connection

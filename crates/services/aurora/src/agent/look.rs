@@ -9,6 +9,7 @@ use quorate_rds::clusters::model::{
 use quorate_rds::clusters::parameters::{MemberParameters, member_parameters, merge_groups};
 use quorate_rds::clusters::records::{self, At};
 use quorate_rds::events::cluster_event;
+use quorate_rds::model::Access;
 use quorate_rds::model::{EventCategory, ParameterGroup};
 use std::collections::BTreeSet;
 
@@ -156,6 +157,8 @@ impl Look {
             None => self.member_group.clone(),
         };
         let mut cluster = self.cluster().clone();
+        // The upgrade itself writes.
+        cluster.access = Access::Open;
         cluster.settings.engine_version.clone_from(&wanted.major.to);
         let groups = merge_groups(
             cluster_group.map(|group| group.record).as_ref(),

@@ -244,7 +244,7 @@ impl Member {
             crashed: self.crashed || self.is_of_another_version(look),
             gave_up: self.gave_up,
             promotable: self.is_promotable(look),
-            reboot: look.member().order.is_some() || self.is_promoted(look),
+            reboot: look.member().order.is_some() || self.restarts_for_role(look),
             upgrades: self.upgrading.as_ref().is_some_and(Upgrading::needs_data),
         }
     }

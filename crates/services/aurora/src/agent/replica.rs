@@ -1,6 +1,6 @@
 //! The writer of a replica cluster: it writes its volume with what another cluster's writer logs, and takes no writes.
 //!
-//! It follows that writer wherever it goes. Once the cluster is promoted, the engine is started again and takes writes.
+//! It follows that writer wherever it goes. A promotion restarts the engine, except on a green side and in a global cluster.
 
 use std::net::SocketAddr;
 
@@ -22,6 +22,28 @@ impl Member {
             None => Part::Writes,
             Some(source) => Part::Replicates(self.writer_of(look, source).await?),
         })
+    }
+
+    /// Whether its engine has a role that it can leave only by a restart.
+    pub(super) fn restarts_for_role(&self, look: &Look) -> bool {
+        let cluster = look.cluster();
+        self.is_promoted(look) && cluster.access.is_open() && cluster.global.is_none()
+    }
+
+    /// Promotes the running engine. That is quicker, and PostgreSQL's new timeline records where it left its source.
+    pub(super) async fn promote_replica(
+        &mut self,
+        look: &Look,
+        server: &Server,
+    ) -> Result<(), StepError> {
+        server.cluster.promote_replica().await?;
+        self.relay = None;
+        if let Some(engine) = &mut self.engine {
+            engine.part = Part::Writes;
+            // The next round then gives it a writer's configuration.
+            engine.members.clear();
+        }
+        self.open_endpoints(look, server).await
     }
 
     /// Whether its engine follows a cluster that it should not follow any more.

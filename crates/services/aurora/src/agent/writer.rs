@@ -83,7 +83,7 @@ impl Member {
             let mut record = records::writer_serves(cluster, at, address)?;
             record = records::parameters_taken(&record, at, &applied).unwrap_or(record);
             if takes_writes {
-                record.replicates = None;
+                record.replicates.take_if(|source| source.promoted);
             }
             if is_first {
                 record = records::credentials_taken(&record, at, &fingerprint).unwrap_or(record);
@@ -104,7 +104,18 @@ impl Member {
         let Some(server) = self.server() else {
             return Ok(Progress::Done);
         };
-        if !look.cluster().runs(look.member()) || !look.cluster().is_serving() {
+        if self.is_promoted(look) {
+            return self
+                .promote_replica(look, &server)
+                .await
+                .map(|()| Progress::Done);
+        }
+        let is_promoting = look
+            .cluster()
+            .replicates
+            .as_ref()
+            .is_some_and(|source| source.promoted);
+        if !look.cluster().runs(look.member()) || !look.cluster().is_serving() || is_promoting {
             self.begin_to_serve(look).await?;
         }
         let following = self.follow_source(look, &server).await?;

@@ -1,6 +1,7 @@
 //! Pauses of serverless members.
 
 use quorate_control::{Plan, Stored};
+use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::backup::is_archived_asleep;
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::model::EventCategory;
@@ -39,6 +40,7 @@ pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         is_idle: &|member| report(member).is_some_and(|report| report.is_idle),
         needs_writer: cluster.replicates.is_some()
             || has_loose_end(world, cluster)
+            || is_deployed(world, id)
             || world
                 .clusters
                 .iter()
@@ -80,4 +82,12 @@ pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         &told,
         &format!("pauses: {pauses:?}"),
     ))
+}
+
+/// A record that cannot be read pauses nothing.
+fn is_deployed(world: &World, cluster: &str) -> bool {
+    !world
+        .view
+        .lookup(cluster, Deployment::needs_writers)
+        .is_ok_and(|found| found.is_empty())
 }

@@ -2,7 +2,7 @@
 //! on disk lies under resource ids.
 
 use quorate_control::{Plan, Stored};
-use quorate_rds::clusters::model::{Cluster, ClusterOrder, ClusterStatus, MemberName};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberName};
 use quorate_rds::clusters::records;
 use quorate_rds::model::{EventCategory, Instance, Status};
 
@@ -49,23 +49,7 @@ pub(super) fn rename_member(
         let told = [Told::member(id, &message, EventCategory::Notification)];
         return change(world, stored, &record, &told, "not renamed");
     }
-    if let Some(member) = record.members.remove(id) {
-        record.members.insert(new_id.to_owned(), member);
-    }
-    if record.is_writer(id) {
-        record.writer = Some(new_id.to_owned());
-    }
-    if let Some(ClusterOrder::Failover { to }) = &mut record.order
-        && to.as_deref() == Some(id)
-    {
-        *to = Some(new_id.to_owned());
-    }
-    for custom in record.endpoints.custom.values_mut() {
-        let names = custom.members.names_mut();
-        if names.remove(id) {
-            names.insert(new_id.to_owned());
-        }
-    }
+    record.rename_member(id, new_id);
     let name = MemberName {
         cluster: record.resource_id.clone(),
     };

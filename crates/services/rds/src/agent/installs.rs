@@ -70,6 +70,7 @@ impl AgentHost {
             volumes_refused: volumes_refused(),
             knows_serverless: true,
             knows_migrations: true,
+            knows_switchovers: true,
             reads_packs: true,
             describes_engines: true,
             prepares_snapshots: !installs.mysql.iter().any(MysqlInstall::lacks_backup_tool),

@@ -245,11 +245,10 @@ fn endpoint_of(
         return Ok(None);
     };
     let topology = &record.topology;
-    let address = topology.primary_member().and_then(|member| member.address);
-    let target = address.filter(|_| topology.is_serving());
+
     let ours = topology.primary.as_ref() == Some(&host.config.node);
     let wanted = Endpoint {
-        targets: target.into_iter().collect(),
+        targets: record.target().into_iter().collect(),
         epoch: topology.epoch,
         protocol: protocol_of(&record.settings.engine_version),
         draining: Vec::new(),

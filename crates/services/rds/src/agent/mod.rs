@@ -8,6 +8,7 @@
 mod archiver;
 mod cancel;
 mod certificates;
+mod cutover;
 mod disk;
 mod driver;
 mod engine;

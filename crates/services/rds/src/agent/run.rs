@@ -19,6 +19,7 @@ impl AgentHost {
     /// Answers the calls that concern this node's members.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         crate::agent::cancel::route(self, router);
+        crate::agent::cutover::route(self, router);
         crate::agent::mysql::route(self, router);
         crate::agent::logs::route(self, router);
         crate::agent::reports::route(self, router);
@@ -72,6 +73,7 @@ pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
         () = drive_all(host.catalog.view(), host.lease.polling(), key_of::<Instance>(""), &stop, here, member) => {}
         () = crate::agent::logs::keep(&host) => {}
         () = run_trials(&host) => {}
+        () = crate::agent::cutover::run(&host) => {}
         () = crate::agent::inquiry::answer_inquiries(&host) => {}
     }
 }

@@ -1,5 +1,6 @@
 //! The one table from action names to handlers.
 
+use super::blue_green;
 use crate::api::attachments::{self, Owner};
 use crate::api::clusters::snapshot::{
     self as cluster_snapshot, describe_attributes, modify_attribute,
@@ -41,6 +42,7 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
         "StartActivityStream" => attachments::start_stream(context).await,
         "StopActivityStream" => attachments::stop_stream(context).await,
+        action if action.contains("BlueGreen") => on_deployment(action, context).await,
         action if action.contains("DBProx") => on_proxy(action, context).await,
         action if action.contains("Cluster") => on_cluster(action, context).await,
 
@@ -170,6 +172,16 @@ async fn on_proxy(action: &str, context: &Context<'_>) -> Reply {
         "RegisterDBProxyTargets" => proxy::target::register(context).await,
         "DescribeDBProxyTargets" => proxy::target::describe(context).await,
         "DeregisterDBProxyTargets" => proxy::target::deregister(context).await,
+        unknown => Err(not_offered(unknown)),
+    }
+}
+
+async fn on_deployment(action: &str, context: &Context<'_>) -> Reply {
+    match action {
+        "CreateBlueGreenDeployment" => blue_green::create(context).await,
+        "DescribeBlueGreenDeployments" => blue_green::describe(context).await,
+        "SwitchoverBlueGreenDeployment" => blue_green::switch_over(context).await,
+        "DeleteBlueGreenDeployment" => blue_green::delete(context).await,
         unknown => Err(not_offered(unknown)),
     }
 }

@@ -82,6 +82,11 @@ error_table! {
         ProxyTargetGroupNotFound(name: String) => absent("DBProxyTargetGroupNotFoundFault"), "Target group {name} not found.";
         ProxyTargetNotFound(name: String) => absent("DBProxyTargetNotFoundFault"), "{name} is not a target of this DB proxy.";
         ProxyTargetAlreadyRegistered(name: String) => bad("DBProxyTargetAlreadyRegisteredFault"), "The DB proxy already has a target: {name}.";
+        DeploymentNotFound(name: String) => absent("BlueGreenDeploymentNotFoundFault"), "Blue/green deployment {name} not found.";
+        DeploymentAlreadyExists(id: String) => bad("BlueGreenDeploymentAlreadyExistsFault"), "The blue/green deployment {id} already has this name or this database.";
+        InvalidDeploymentState(why: String) => bad("InvalidBlueGreenDeploymentStateFault"), "{why}";
+        SourceDatabaseNotSupported(why: String) => bad("SourceDatabaseNotSupportedFault"), "{why}";
+        SourceClusterNotSupported(why: String) => bad("SourceClusterNotSupportedFault"), "{why}";
         NotOffered(why: String) => bad("InvalidAction"), "{why}";
     }
 }

@@ -37,3 +37,18 @@ pub(crate) async fn later_version(
     require_current_nodes(context).await?;
     Ok(Some(later))
 }
+
+pub(crate) async fn require_switchovers(context: &Context<'_>) -> Result<()> {
+    match context
+        .list::<Host>()
+        .await?
+        .iter()
+        .find(|host| !host.record.knows_switchovers)
+    {
+        Some(host) => refused(format!(
+            "Node {} runs a release without blue/green deployments and global clusters. Upgrade it first.",
+            host.id
+        )),
+        None => Ok(()),
+    }
+}

@@ -6,6 +6,7 @@
 mod attachments;
 pub(crate) mod backup;
 mod backup_replication;
+mod blue_green;
 mod certificate;
 pub(crate) mod clusters;
 pub(crate) mod context;

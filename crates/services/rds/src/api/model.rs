@@ -15,6 +15,10 @@ quorate_wire::operations! {
     CopyDBSnapshot: Change [CopyOptionGroup CopyTags KmsKeyId OptionGroupName SnapshotAvailabilityZone SnapshotTarget
         SourceDBSnapshotIdentifier TagSpecifications Tags TargetCustomAvailabilityZone TargetDBSnapshotIdentifier]
         [PreSignedUrl];
+    CreateBlueGreenDeployment: Change [BlueGreenDeploymentName Source Tags TargetAllocatedStorage
+        TargetDBClusterParameterGroupName TargetDBInstanceClass TargetDBParameterGroupName TargetEngineVersion
+        TargetIops TargetResourceConfigurations TargetStorageThroughput TargetStorageType UpgradeTargetStorageConfig]
+        [];
     CreateDBCluster: Change [AllocatedStorage AssociatedRoles AutoMinorVersionUpgrade AvailabilityZones BacktrackWindow
         BackupRetentionPeriod CACertificateIdentifier CharacterSetName ClusterScalabilityType CopyTagsToSnapshot
         DBClusterIdentifier DBClusterInstanceClass DBClusterParameterGroupName DBSubnetGroupName DBSystemId
@@ -63,6 +67,7 @@ quorate_wire::operations! {
     CreateDBSubnetGroup: Change [DBSubnetGroupDescription DBSubnetGroupName SubnetIds Tags] [];
     CreateEventSubscription: Change [Enabled EventCategories SnsTopicArn SourceIds SourceType SubscriptionName Tags] [];
     CreateOptionGroup: Change [EngineName MajorEngineVersion OptionGroupDescription OptionGroupName Tags] [];
+    DeleteBlueGreenDeployment: Change [BlueGreenDeploymentIdentifier DeleteTarget] [];
     DeleteDBCluster: Change [DBClusterIdentifier DeleteAutomatedBackups DeleteDBInstances FinalDBSnapshotIdentifier
         SkipFinalSnapshot] [];
     DeleteDBClusterEndpoint: Change [DBClusterEndpointIdentifier] [];
@@ -178,6 +183,8 @@ quorate_wire::operations! {
     StopDBCluster: Change [DBClusterIdentifier] [];
     StopDBInstance: Change [DBInstanceIdentifier DBSnapshotIdentifier DetachFromDBCapacityReservation] [];
     StopDBInstanceAutomatedBackupsReplication: Change [SourceDBInstanceArn] [];
+    SwitchoverBlueGreenDeployment: Change [BlueGreenDeploymentIdentifier SwitchoverTimeout] [];
+    DescribeBlueGreenDeployments: Read [BlueGreenDeploymentIdentifier Filters Marker MaxRecords] [];
     DescribeCertificates: Read [CertificateIdentifier Filters Marker MaxRecords] [];
     DescribeDBClusterEndpoints: Read [DBClusterEndpointIdentifier DBClusterIdentifier Filters Marker MaxRecords] [];
     DescribeDBClusterParameterGroups: Read [DBClusterParameterGroupName Filters Marker MaxRecords] [];
@@ -223,42 +230,46 @@ quorate_wire::member_names! {
     AdditionalStorageVolumes AllocatedStorage AllowEngineModeChange AllowMajorVersionUpgrade ApplyAction
         ApplyImmediately AssociatedRoles AttributeName Auth AutoMinorVersionUpgrade AutomationMode AvailabilityZone
         AvailabilityZoneGroup AvailabilityZones AwsBackupRecoveryPointArn BacktrackWindow BackupRetentionPeriod
-        BackupTarget CACertificateIdentifier CertificateIdentifier CertificateRotationRestart CharacterSetName
-        CloudwatchLogsExportConfiguration ClusterScalabilityType ConnectionPoolConfig CopyOptionGroup CopyTags
-        CopyTagsToSnapshot CustomIamInstanceProfile DBCapacityReservationIdentifier DBClusterEndpointIdentifier
-        DBClusterGroupUpgradeWave DBClusterIdentifier DBClusterIdentifiers DBClusterInstanceClass
-        DBClusterParameterGroupName DBClusterSnapshotIdentifier DBInstanceAutomatedBackupsArn DBInstanceClass
-        DBInstanceIdentifier DBInstanceIdentifiers DBInstanceParameterGroupName DBName DBParameterGroupFamily
-        DBParameterGroupName DBPortNumber DBProxyEndpointName DBProxyName DBSecurityGroups DBSnapshotIdentifier
-        DBSubnetGroupDescription DBSubnetGroupName DBSystemId DataGroupRestoreConfigurations DatabaseInsightsMode
-        DatabaseName DbClusterResourceId DbiResourceId DebugLogging DedicatedLogVolume DefaultAuthScheme DefaultOnly
-        DeleteAutomatedBackups DeleteDBInstances DeletionProtection Description DetachFromDBCapacityReservation
-        DisableDomain Domain DomainAuthSecretArn DomainDnsIps DomainFqdn DomainIAMRoleName DomainOu Duration
-        EnableCloudwatchLogsExports EnableCustomerOwnedIp EnableGlobalWriteForwarding EnableHttpEndpoint
-        EnableIAMDatabaseAuthentication EnableInternetAccessGateway EnableLimitlessDatabase EnableLocalWriteForwarding
-        EnablePerformanceInsights EnableVPCNetworking Enabled EndTime EndpointNetworkType EndpointType Engine
-        EngineFamily EngineLifecycleSupport EngineMode EngineName EngineNativeAuditFieldsIncluded EngineVersion
-        EventCategories ExcludedMembers FeatureName FileLastWritten FileSize FilenameContains Filters
-        FinalDBSnapshotIdentifier ForceFailover GlobalClusterIdentifier IdleClientTimeout IncludeAll IncludePublic
-        IncludeShared Iops KmsKeyId LicenseModel ListSupportedCharacterSets ListSupportedTimezones LogFileName
-        MajorEngineVersion ManageMasterUserPassword Marker MasterUserAuthenticationType MasterUserPassword
-        MasterUserSecretKmsKeyId MasterUsername MaxAllocatedStorage MaxRecords Mode MonitoringInterval MonitoringRoleArn
-        MultiAZ MultiTenant NcharCharacterSetName NetworkType NewDBClusterIdentifier NewDBInstanceIdentifier
-        NewDBProxyEndpointName NewDBProxyName NewName NumberOfLines OptInType OptionGroupDescription OptionGroupName
-        OptionsToInclude OptionsToRemove Parameters PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Port
-        PreSignedUrl PreferredBackupWindow PreferredMaintenanceWindow ProcessorFeatures PromotionTier PubliclyAccessible
-        RdsCustomClusterConfiguration ReplicaMode ReplicationSourceIdentifier RequireTLS ResetAllParameters ResourceArn
-        ResourceIdentifier ResourceName RestoreTime RestoreToTime RestoreType ResumeFullAutomationModeMinutes RoleArn
+        BackupTarget BlueGreenDeploymentIdentifier BlueGreenDeploymentName CACertificateIdentifier CertificateIdentifier
+        CertificateRotationRestart CharacterSetName CloudwatchLogsExportConfiguration ClusterScalabilityType
+        ConnectionPoolConfig CopyOptionGroup CopyTags CopyTagsToSnapshot CustomIamInstanceProfile
+        DBCapacityReservationIdentifier DBClusterEndpointIdentifier DBClusterGroupUpgradeWave DBClusterIdentifier
+        DBClusterIdentifiers DBClusterInstanceClass DBClusterParameterGroupName DBClusterSnapshotIdentifier
+        DBInstanceAutomatedBackupsArn DBInstanceClass DBInstanceIdentifier DBInstanceIdentifiers
+        DBInstanceParameterGroupName DBName DBParameterGroupFamily DBParameterGroupName DBPortNumber DBProxyEndpointName
+        DBProxyName DBSecurityGroups DBSnapshotIdentifier DBSubnetGroupDescription DBSubnetGroupName DBSystemId
+        DataGroupRestoreConfigurations DatabaseInsightsMode DatabaseName DbClusterResourceId DbiResourceId DebugLogging
+        DedicatedLogVolume DefaultAuthScheme DefaultOnly DeleteAutomatedBackups DeleteDBInstances DeleteTarget
+        DeletionProtection Description DetachFromDBCapacityReservation DisableDomain Domain DomainAuthSecretArn
+        DomainDnsIps DomainFqdn DomainIAMRoleName DomainOu Duration EnableCloudwatchLogsExports EnableCustomerOwnedIp
+        EnableGlobalWriteForwarding EnableHttpEndpoint EnableIAMDatabaseAuthentication EnableInternetAccessGateway
+        EnableLimitlessDatabase EnableLocalWriteForwarding EnablePerformanceInsights EnableVPCNetworking Enabled EndTime
+        EndpointNetworkType EndpointType Engine EngineFamily EngineLifecycleSupport EngineMode EngineName
+        EngineNativeAuditFieldsIncluded EngineVersion EventCategories ExcludedMembers FeatureName FileLastWritten
+        FileSize FilenameContains Filters FinalDBSnapshotIdentifier ForceFailover GlobalClusterIdentifier
+        IdleClientTimeout IncludeAll IncludePublic IncludeShared Iops KmsKeyId LicenseModel ListSupportedCharacterSets
+        ListSupportedTimezones LogFileName MajorEngineVersion ManageMasterUserPassword Marker
+        MasterUserAuthenticationType MasterUserPassword MasterUserSecretKmsKeyId MasterUsername MaxAllocatedStorage
+        MaxRecords Mode MonitoringInterval MonitoringRoleArn MultiAZ MultiTenant NcharCharacterSetName NetworkType
+        NewDBClusterIdentifier NewDBInstanceIdentifier NewDBProxyEndpointName NewDBProxyName NewName NumberOfLines
+        OptInType OptionGroupDescription OptionGroupName OptionsToInclude OptionsToRemove Parameters
+        PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Port PreSignedUrl PreferredBackupWindow
+        PreferredMaintenanceWindow ProcessorFeatures PromotionTier PubliclyAccessible RdsCustomClusterConfiguration
+        ReplicaMode ReplicationSourceIdentifier RequireTLS ResetAllParameters ResourceArn ResourceIdentifier
+        ResourceName RestoreTime RestoreToTime RestoreType ResumeFullAutomationModeMinutes RoleArn
         RotateMasterUserPassword ScalingConfiguration SecurityGroups ServerlessV2ScalingConfiguration SkipFinalSnapshot
         SnapshotAvailabilityZone SnapshotIdentifier SnapshotTarget SnapshotType SnsTopicArn Source
         SourceDBClusterIdentifier SourceDBClusterParameterGroupIdentifier SourceDBClusterSnapshotIdentifier
         SourceDBInstanceArn SourceDBInstanceAutomatedBackupsArn SourceDBInstanceIdentifier
         SourceDBParameterGroupIdentifier SourceDBSnapshotIdentifier SourceDbClusterResourceId SourceDbiResourceId
         SourceIdentifier SourceIds SourceType StartTime StaticMembers StorageEncrypted StorageThroughput StorageType
-        SubnetIds SubscriptionName TagKeys TagSpecifications Tags TargetConnectionNetworkType
-        TargetCustomAvailabilityZone TargetDBClusterParameterGroupDescription TargetDBClusterParameterGroupIdentifier
-        TargetDBClusterSnapshotIdentifier TargetDBInstanceIdentifier TargetDBParameterGroupDescription
-        TargetDBParameterGroupIdentifier TargetDBSnapshotIdentifier TargetGroupName TargetRole TdeCredentialArn
-        TdeCredentialPassword Timezone UpgradeStorageConfig UseDefaultProcessorFeatures UseLatestRestorableTime
-        ValuesToAdd ValuesToRemove Vpc VpcSecurityGroupIds VpcSubnetIds WithExpressConfiguration
+        SubnetIds SubscriptionName SwitchoverTimeout TagKeys TagSpecifications Tags TargetAllocatedStorage
+        TargetConnectionNetworkType TargetCustomAvailabilityZone TargetDBClusterParameterGroupDescription
+        TargetDBClusterParameterGroupIdentifier TargetDBClusterParameterGroupName TargetDBClusterSnapshotIdentifier
+        TargetDBInstanceClass TargetDBInstanceIdentifier TargetDBParameterGroupDescription
+        TargetDBParameterGroupIdentifier TargetDBParameterGroupName TargetDBSnapshotIdentifier TargetEngineVersion
+        TargetGroupName TargetIops TargetResourceConfigurations TargetRole TargetStorageThroughput TargetStorageType
+        TdeCredentialArn TdeCredentialPassword Timezone UpgradeStorageConfig UpgradeTargetStorageConfig
+        UseDefaultProcessorFeatures UseLatestRestorableTime ValuesToAdd ValuesToRemove Vpc VpcSecurityGroupIds
+        VpcSubnetIds WithExpressConfiguration
 }

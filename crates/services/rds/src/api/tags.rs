@@ -7,6 +7,7 @@ use quorate_wire::tags::{check_tag_count, put_tags, tag_list};
 use crate::api::clusters::multi_az;
 use crate::api::instance::Fleet;
 use crate::api::{Context, RdsError, Reply, Result, invalid};
+use crate::blue_green::Deployment;
 use crate::clusters::model::{Cluster, ClusterParameterGroup, ClusterSnapshot};
 use crate::clusters::records;
 use crate::model::{
@@ -100,6 +101,7 @@ impl Visit<'_> {
             "db-proxy" => (self.in_proxy(kind, id).await?, E::ProxyNotFound),
             "db-proxy-endpoint" => (self.in_proxy(kind, id).await?, E::ProxyEndpointNotFound),
             "target-group" => (self.in_proxy(kind, id).await?, E::ProxyTargetGroupNotFound),
+            "deployment" => (self.record::<Deployment>(id, |it| &mut it.tags).await?, E::DeploymentNotFound),
             "es" => (self.record::<EventSubscription>(id, |it| &mut it.tags).await?, E::SubscriptionNotFound),
             _ => return invalid(format!("Invalid resource name: {arn}")),
         };

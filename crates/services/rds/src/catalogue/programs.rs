@@ -56,6 +56,10 @@ pub struct Traits {
     pub later_defaults: &'static [(&'static str, &'static str)],
     /// The same for Aurora's clusters.
     pub later_defaults_of_clusters: &'static [(&'static str, &'static str)],
+    /// The settings of `Access::ReadOnly`.
+    pub read_only_settings: &'static [(&'static str, &'static str)],
+    /// The further settings of `Access::Closed`.
+    pub closed_settings: &'static [(&'static str, &'static str)],
 }
 
 const POSTGRES: Traits = Traits {
@@ -91,6 +95,11 @@ const POSTGRES: Traits = Traits {
     parameters_of_aws: rules::postgres::OF_AWS,
     added_parameters: &ADDED,
     parameter_defaults: defaults::of_postgres,
+    read_only_settings: &[
+        ("default_transaction_read_only", "on"),
+        ("cron.launch_active_jobs", "off"),
+    ],
+    closed_settings: &[("rds.closed", "on")],
     later_defaults_of_clusters: &[
         ("aurora.log_unlogged_tables", "on"),
         ("max_standby_streaming_delay", "14000"),
@@ -128,6 +137,8 @@ const MARIADB: Traits = Traits {
     parameters_of_aws: rules::mysql::OF_AWS,
     added_parameters: &OF_MYSQL,
     parameter_defaults: defaults::of_mysql,
+    read_only_settings: &[("read_only", "1"), ("event_scheduler", "OFF")],
+    closed_settings: &[],
     later_defaults_of_clusters: &[("sql_mode", "")],
     later_defaults: &[],
 };

@@ -9,6 +9,7 @@ use crate::clusters::model::{
     Cluster, ClusterEndpoints, ClusterMember, ClusterSettings, ClusterStatus, ClusterUpgrades,
     MemberDesired, PendingClusterChanges, PendingMemberChanges,
 };
+use crate::model::Access;
 use crate::model::{Desired, MemberState, ParametersApplied, PasswordVerifier, Recorded, Status};
 
 /// The moment at which everything was made.
@@ -127,6 +128,8 @@ pub fn cluster(members: u16) -> Cluster {
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,
+        access: Access::Open,
+        global: None,
         members,
     }
 }

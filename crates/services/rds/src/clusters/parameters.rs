@@ -94,6 +94,9 @@ pub fn member_parameters(
     if let Some(scaling) = cluster.scaling_of(member) {
         size_for_serverless(&mut wanted.settings, Program::of_version(version), scaling);
     }
+    cluster
+        .access
+        .restrict(Program::of_version(version), &mut wanted.settings);
     let digest = wanted.digest();
     Ok(MemberParameters {
         settings: wanted.settings,

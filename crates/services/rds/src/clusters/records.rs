@@ -61,7 +61,7 @@ pub fn removal(stored: &Stored<Cluster>) -> Txn {
     )
 }
 
-pub(super) fn write_endpoints(
+pub(crate) fn write_endpoints(
     mut txn: Txn,
     before: &BTreeMap<String, Endpoint>,
     after: &BTreeMap<String, Endpoint>,

@@ -49,6 +49,7 @@ mod tests {
             volumes_refused: None,
             knows_serverless: true,
             knows_migrations: true,
+            knows_switchovers: true,
             reads_packs: true,
             prepares_snapshots: true,
             describes_engines: true,

@@ -41,6 +41,9 @@ pub struct Host {
     /// Whether the node restores into later versions and into Aurora, and gives clusters Aurora's defaults.
     #[serde(default)]
     pub knows_migrations: bool,
+    /// Whether the node knows blue/green deployments and global clusters. Another one would let clients write to both sides.
+    #[serde(default)]
+    pub knows_switchovers: bool,
 }
 
 /// An engine that a host can run.

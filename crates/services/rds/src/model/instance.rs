@@ -1,12 +1,14 @@
 //! One DB instance: what was asked of it and where it stands.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 
+use super::Access;
 use crate::catalogue::Program;
 use crate::model::{
     ClusterForm, KeyLock, MajorUpgrade, PasswordVerifier, Restore, Settings, Status, StorageState,
@@ -76,6 +78,9 @@ pub struct Instance {
     /// Set while its KMS key keeps it stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lock: Option<KeyLock>,
+    /// The restriction of its clients around a switchover.
+    #[serde(default, skip_serializing_if = "Access::is_open")]
+    pub access: Access,
 }
 
 /// A name that an instance had.
@@ -221,9 +226,18 @@ impl Instance {
             was_upgraded: false,
             former_name: None,
             key_lock: None,
+            access: Access::Open,
             storage: StorageState::default(),
             cluster: None,
         }
+    }
+
+    /// The server that its endpoint leads to.
+    pub fn target(&self) -> Option<SocketAddr> {
+        self.topology
+            .primary_member()?
+            .address
+            .filter(|_| self.topology.is_serving() && self.access != Access::Closed)
     }
 
     /// Its status as users see it.

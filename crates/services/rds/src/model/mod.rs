@@ -2,6 +2,7 @@
 //!
 //! Owns the record types and their versions. Must not know how they are reached or carried out.
 
+mod access;
 mod archive;
 mod backup;
 mod cluster_form;
@@ -28,6 +29,7 @@ mod transitions;
 mod trial;
 mod upgrade;
 
+pub use access::Access;
 pub(crate) use archive::ArchiveNotice;
 pub use archive::ArchiveReport;
 pub use backup::{Archiver, InstanceBackup, LogOffset, RestoreLog, Retained, SuspectLog};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
+use quorate_control::Txn;
 use quorate_control::{CatalogError, EndpointAddress, Record, View};
 use serde::{Deserialize, Serialize};
 
@@ -144,6 +145,22 @@ impl Proxy {
             .database
             .as_ref()
             .map_or(Ok(None), |id| Database::find(view, id))
+    }
+
+    /// Moves the proxies of one database to another, by their resource ids.
+    pub(crate) fn retarget(
+        view: &View,
+        mut txn: Txn,
+        from: &str,
+        to: &str,
+    ) -> Result<Txn, CatalogError> {
+        for mut proxy in view.lookup(from, |it: &Proxy| {
+            it.group.database.as_deref() == Some(from)
+        })? {
+            proxy.record.group.database = Some(to.to_owned());
+            txn = txn.replace(&proxy, &proxy.record);
+        }
+        Ok(txn)
     }
 
     /// The tags of the proxy, of its group or of an endpoint.

@@ -10,6 +10,7 @@ use quorate_control::{Catalog, CatalogError, NodeRecord, RegionSecret, View};
 use quorate_postgres::REPLICATION_ROLE;
 use quorate_region::{EngineIssuer, IssuedCertificate, ReplicationAuthority};
 
+use crate::blue_green::Deployment;
 use crate::clusters::model::Cluster;
 use crate::model::Instance;
 
@@ -55,6 +56,14 @@ impl Trust {
                 replicas.insert(cluster.resource_id.clone());
             }
         })?;
+        let deployments = view.lookup(resource_id, |it: &Deployment| {
+            it.blue.resource_id == resource_id && !it.stage.is_over()
+        })?;
+        replicas.extend(
+            deployments
+                .into_iter()
+                .map(|it| it.record.green.resource_id),
+        );
         Ok(Trust {
             resource_id: resource_id.to_owned(),
             replicas,

@@ -13,6 +13,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use quorate_base::Boxed;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
+use quorate_mysql::apply_rest;
+use quorate_mysql::note_disabled_events;
 use quorate_mysql::{
     AuroraFacts, Blockers, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths,
     MysqlRole, MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
@@ -34,6 +36,8 @@ use crate::agent::lags::Lags;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 
+/// A promotion that needs longer for the relay log goes on in the next step.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// MySQL's files are made for one value of this parameter, and it starts with no other.
 const LOWER_CASE: &str = "lower_case_table_names";
 /// The value where none was asked for.
@@ -159,6 +163,13 @@ impl ClusterServer for ClusterMysql {
         self.running.has_clients().await
     }
 
+    async fn promote_replica(&self) -> Result<(), EngineError> {
+        apply_rest(&self.running, APPLY_TIMEOUT).await?;
+        stand_alone(&self.running).await?;
+        *self.followed.lock().expect("no holder panics") = Followed::default();
+        self.running.lead().await
+    }
+
     async fn stand_alone(&self) -> Result<(), EngineError> {
         stand_alone(&self.running).await
     }
@@ -173,6 +184,7 @@ impl ClusterServer for ClusterMysql {
 
     async fn keep_configuration(&self, cluster: &str) -> Result<(), EngineError> {
         keep_configuration(&self.running).await?;
+        note_disabled_events(&self.running).await?;
         keep_external_source(&self.running, cluster).await
     }
 

@@ -159,6 +159,10 @@ impl ClusterServer for RunningPostgres {
         self.has_clients().await
     }
 
+    async fn promote_replica(&self) -> Result<(), EngineError> {
+        self.promote(PROMOTION_TIMEOUT).await
+    }
+
     async fn stand_alone(&self) -> Result<(), EngineError> {
         // Its configuration says whom it follows.
         Ok(())

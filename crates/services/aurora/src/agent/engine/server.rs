@@ -145,6 +145,9 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Whether a user is connected.
     async fn has_clients(&self) -> Result<bool, EngineError>;
 
+    /// Has the writer of a replica cluster apply all that it has received, and take writes.
+    async fn promote_replica(&self) -> Result<(), EngineError>;
+
     /// Has it forget whom it followed.
     async fn stand_alone(&self) -> Result<(), EngineError>;
 

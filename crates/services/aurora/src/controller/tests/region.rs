@@ -105,6 +105,7 @@ impl Region {
             volumes_refused: None,
             knows_serverless: true,
             knows_migrations: true,
+            knows_switchovers: true,
             reads_packs: true,
             prepares_snapshots: true,
             describes_engines: true,

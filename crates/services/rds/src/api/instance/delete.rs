@@ -68,7 +68,7 @@ async fn retain_backups(context: &Context<'_>, stored: &Stored<Instance>, txn: T
     Ok(txn.replace(&backup, &record))
 }
 
-fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&str>) -> Result<()> {
+pub(crate) fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&str>) -> Result<()> {
     let instance = &stored.record;
     if instance.desired == Desired::Deleted || instance.final_snapshot.is_some() {
         return Err(RdsError::InvalidInstanceState(format!(

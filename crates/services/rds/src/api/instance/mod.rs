@@ -16,10 +16,10 @@ pub(crate) mod upgrade;
 pub(crate) mod window;
 
 pub(crate) use create::create;
-pub(crate) use delete::delete;
+pub(crate) use delete::{check as check_deletion, delete};
 pub(crate) use describe::describe;
 pub(crate) use fleet::Fleet;
 pub(crate) use lifecycle::{change, promote, reboot, require_available, start, stop};
 pub(crate) use modify::modify;
 pub(crate) use replica::{create as create_replica, derived_settings};
-pub(crate) use storage::{StorageType, throughput_mibps};
+pub(crate) use storage::{Storage, StorageType, throughput_mibps};

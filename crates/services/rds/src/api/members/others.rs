@@ -6,7 +6,7 @@ use super::shared::PAGE;
 
 /// The tables that an action's name is enough to choose from.
 #[rustfmt::skip]
-pub static OTHERS: [Table; 12] = [
+pub static OTHERS: [Table; 13] = [
     Table::new("snapshots", &[
         ('C', "CreateDBSnapshot"), ('L', "DescribeDBSnapshots"), ('Y', "CopyDBSnapshot"), ('D', "DeleteDBSnapshot"),
         ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"), ('M', "ModifyDBSnapshot"),
@@ -96,6 +96,16 @@ pub static OTHERS: [Table; 12] = [
         only("EndpointNetworkType", "Cc", &["IPV4"], "a region has one network"),
         only("TargetConnectionNetworkType", "C", &["IPV4"], "a region has one network"),
         only("NewName", "G", &["default"], "the default target group keeps its name"),
+    ]]),
+    Table::new("blue/green deployments", &[
+        ('C', "CreateBlueGreenDeployment"), ('L', "DescribeBlueGreenDeployments"), ('S', "SwitchoverBlueGreenDeployment"), ('D', "DeleteBlueGreenDeployment"),
+    ], &[&[
+        acted("BlueGreenDeploymentIdentifier", "LSD"), acted(PAGE, "L"), acted("SwitchoverTimeout", "S"), acted("DeleteTarget", "D"),
+        acted("BlueGreenDeploymentName Source Tags TargetAllocatedStorage TargetDBClusterParameterGroupName TargetDBInstanceClass TargetDBParameterGroupName TargetEngineVersion", "C"),
+        recorded("TargetIops TargetStorageType", "C"),
+        // There is one layout of storage.
+        moot("UpgradeTargetStorageConfig", "C"),
+        refused("TargetResourceConfigurations TargetStorageThroughput", "C", "modify the green side once it is available"),
     ]]),
     Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted("ResourceArn", "E")]]),
     Table::new("event subscriptions", &[

@@ -116,6 +116,7 @@ impl Gathered<'_> {
                 .find_map(|it| it.record.endpoints.get(&id))
                 .filter(|_| id != Proxy::DEFAULT)
                 .map(|it| &it.resource_id),
+            Kind::Deployment if self.action == Op::CreateBlueGreenDeployment => None,
             _ => Some(&id),
         };
         let id = id.map_or("*", String::as_str);

@@ -22,6 +22,7 @@ pub(super) enum Kind {
     Proxy,
     ProxyEndpoint,
     TargetGroup,
+    Deployment,
 }
 
 impl Kind {
@@ -40,6 +41,7 @@ impl Kind {
             | Kind::Endpoint
             | Kind::Proxy
             | Kind::ProxyEndpoint
+            | Kind::Deployment
             | Kind::TargetGroup => return None,
         })
     }
@@ -60,6 +62,7 @@ impl Kind {
             Kind::Proxy => "db-proxy",
             Kind::ProxyEndpoint => "db-proxy-endpoint",
             Kind::TargetGroup => "target-group",
+            Kind::Deployment => "deployment",
         }
     }
 
@@ -79,6 +82,7 @@ impl Kind {
             Kind::Proxy,
             Kind::ProxyEndpoint,
             Kind::TargetGroup,
+            Kind::Deployment,
         ]
         .into_iter()
         .find(|kind| kind.word() == word)
@@ -217,6 +221,8 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::ModifyDBProxyEndpoint | Op::DeleteDBProxyEndpoint => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint))],
         Op::DescribeDBProxyTargetGroups | Op::DescribeDBProxyTargets | Op::ModifyDBProxyTargetGroup | Op::RegisterDBProxyTargets
         | Op::DeregisterDBProxyTargets => vec![(m::DBProxyName, Plain(TargetGroup))],
+        Op::CreateBlueGreenDeployment => vec![(m::BlueGreenDeploymentName, Plain(Deployment)), (m::Source, Source(Db)), (m::TargetDBParameterGroupName, Plain(Parameters)), (m::TargetDBClusterParameterGroupName, Plain(ClusterParameters))],
+        Op::DescribeBlueGreenDeployments | Op::SwitchoverBlueGreenDeployment | Op::DeleteBlueGreenDeployment => vec![(m::BlueGreenDeploymentIdentifier, Plain(Deployment))],
         Op::AddTagsToResource | Op::RemoveTagsFromResource | Op::ListTagsForResource => vec![(m::ResourceName, Plain(Db))],
         Op::DescribePendingMaintenanceActions | Op::ApplyPendingMaintenanceAction => vec![(m::ResourceIdentifier, Plain(Db))],
         Op::DescribeEngineDefaultParameters | Op::DescribeEngineDefaultClusterParameters | Op::DescribeOptionGroupOptions

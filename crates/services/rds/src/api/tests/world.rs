@@ -164,6 +164,7 @@ impl World {
                 volumes_refused: None,
                 knows_serverless: true,
                 knows_migrations: true,
+                knows_switchovers: true,
                 reads_packs: true,
                 prepares_snapshots: true,
                 describes_engines: true,

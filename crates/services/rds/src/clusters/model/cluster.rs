@@ -16,10 +16,12 @@ use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 use quorate_volume::protocol::GroupIndex;
 
+use super::Membership;
 use crate::clusters::model::{
     ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgrades, CustomEndpoint,
     PendingClusterChanges,
 };
+use crate::model::Access;
 use crate::model::{Desired, KeyLock, Status, Tag};
 
 /// What a restored engine's master password counts as until its writer has given it the one of the record: that of the
@@ -93,6 +95,12 @@ pub struct Cluster {
     /// Set while its KMS key keeps it stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lock: Option<KeyLock>,
+    /// The restriction of its clients around a switchover.
+    #[serde(default, skip_serializing_if = "Access::is_open")]
+    pub access: Access,
+    /// Its part in a global cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub global: Option<Membership>,
     /// The DB instances of the cluster, by DB instance identifier.
     pub members: BTreeMap<String, ClusterMember>,
 }
@@ -177,6 +185,27 @@ impl Cluster {
         for member in members.filter(|member| member.desired == super::MemberDesired::Running) {
             member.status = status;
             member.order = None;
+        }
+    }
+
+    /// Gives a member another identifier, wherever the record has it.
+    pub fn rename_member(&mut self, id: &str, new_id: &str) {
+        if let Some(member) = self.members.remove(id) {
+            self.members.insert(new_id.to_owned(), member);
+        }
+        if self.is_writer(id) {
+            self.writer = Some(new_id.to_owned());
+        }
+        if let Some(ClusterOrder::Failover { to }) = &mut self.order
+            && to.as_deref() == Some(id)
+        {
+            *to = Some(new_id.to_owned());
+        }
+        for custom in self.endpoints.custom.values_mut() {
+            let names = custom.members.names_mut();
+            if names.remove(id) {
+                names.insert(new_id.to_owned());
+            }
         }
     }
 

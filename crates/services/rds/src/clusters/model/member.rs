@@ -108,6 +108,28 @@ pub enum MemberOrder {
 }
 
 impl ClusterMember {
+    /// A new member with this one's settings and endpoint.
+    pub(crate) fn unplaced(&self, now: UnixMillis) -> ClusterMember {
+        ClusterMember {
+            resource_id: crate::model::resource_id("db"),
+            created_at: now,
+            pending: PendingMemberChanges::default(),
+            desired: MemberDesired::Running,
+            order: None,
+            status: Status::Creating,
+            node: None,
+            state: MemberState::Placed,
+            address: None,
+            following: None,
+            incarnation: 0,
+            since: now,
+            parameters_applied: ParametersApplied::default(),
+            pause: None,
+            draining: None,
+            ..self.clone()
+        }
+    }
+
     /// Whether its engine runs at this epoch, as far as the catalog knows.
     #[must_use]
     pub fn runs_at(&self, epoch: Epoch) -> bool {

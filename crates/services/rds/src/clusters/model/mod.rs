@@ -25,7 +25,7 @@ pub use cluster::{
     ReplicationSource,
 };
 pub use custom_endpoint::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
-pub use following::ClusterFollowing;
+pub use following::{ClusterFollowing, Membership};
 pub use member::{ClusterMember, MemberDesired, MemberName, MemberOrder, PendingMemberChanges};
 pub use parameter_group::ClusterParameterGroup;
 pub use report::{

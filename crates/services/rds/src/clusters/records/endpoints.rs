@@ -8,6 +8,7 @@ use quorate_control::{Endpoint, EndpointAddress, EndpointProtocol};
 
 use crate::catalogue::Program;
 use crate::clusters::model::{Cluster, CustomEndpointKind};
+use crate::model::Access;
 use crate::model::cluster_named;
 
 /// The id of the cluster endpoint, which leads to the writer.
@@ -168,5 +169,7 @@ fn target(cluster: &Cluster, name: &str) -> Option<SocketAddr> {
     } else {
         member.runs_at(member.following?)
     };
-    member.address.filter(|_| answers)
+    member
+        .address
+        .filter(|_| answers && cluster.access != Access::Closed)
 }

@@ -23,6 +23,7 @@ use crate::clusters::model::{
 };
 use crate::clusters::records;
 use crate::decide::upgrade::default_group;
+use crate::model::Access;
 use crate::model::{Desired, Instance, Tag, id_of_cluster};
 
 /// `CreateDBCluster`.
@@ -117,6 +118,8 @@ pub(crate) fn intent(
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,
+        access: Access::Open,
+        global: None,
         members: BTreeMap::new(),
     })
 }

@@ -55,7 +55,7 @@ async fn require_no_replicas(context: &Context<'_>, stored: &Stored<Cluster>) ->
 }
 
 /// The cluster once it is to go, unless something stands against that.
-fn deleted(
+pub(crate) fn deleted(
     stored: &Stored<Cluster>,
     skip_snapshot: bool,
     snapshot: Option<&str>,

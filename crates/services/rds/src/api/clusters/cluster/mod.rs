@@ -11,7 +11,7 @@ pub(crate) mod shape;
 mod upgrade;
 
 pub(crate) use create::create;
-pub(crate) use delete::delete;
+pub(crate) use delete::{delete, deleted};
 pub(crate) use describe::describe;
 pub(crate) use lifecycle::{failover, reboot, start, stop};
 pub(crate) use modify::modify;

@@ -7,5 +7,5 @@ mod replica;
 mod settings;
 
 pub(crate) use from_snapshot::restore_from_snapshot;
-pub(crate) use point_in_time::restore_to_point_in_time;
+pub(crate) use point_in_time::{cloned, of_volume, restore_to_point_in_time};
 pub(crate) use replica::{create_replica, promote, replicas_of};

@@ -91,14 +91,14 @@ async fn source_settings(
 }
 
 /// Writes a cluster again that is being cloned: it is in a clone group from then on.
-pub(super) fn cloned(source: &Stored<Cluster>) -> Txn {
+pub(crate) fn cloned(source: &Stored<Cluster>) -> Txn {
     let mut record = source.record.clone();
     record.clone_group = Some(record.group_of_clones());
     records::change(source, &record)
 }
 
 /// The restore of all that a cluster's volume has.
-pub(super) async fn of_volume(
+pub(crate) async fn of_volume(
     context: &Context<'_>,
     stored: &Stored<Cluster>,
     shares_pages: bool,

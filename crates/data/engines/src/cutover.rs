@@ -1,0 +1,101 @@
+//! The operations that move writes from one database to another: of blue/green deployments and of global clusters.
+
+use std::net::SocketAddr;
+
+use async_trait::async_trait;
+use quorate_base::Boxed;
+use serde::{Deserialize, Serialize};
+
+use crate::EngineError;
+
+/// A position in a server's log, in its engine's notation.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position(pub String);
+
+/// A table as the blue side has it. Its name and columns are quoted for SQL.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are as in the engines' catalogs")]
+pub struct TableSpec {
+    pub database: String,
+    pub name: String,
+    pub columns: Vec<String>,
+    pub bytes: u64,
+}
+
+/// A sequence, which PostgreSQL's logical replication leaves out.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are the arguments of setval")]
+pub struct SequenceValue {
+    pub database: String,
+    pub name: String,
+    pub value: i64,
+    pub is_called: bool,
+}
+
+/// How a green server follows the blue one.
+#[derive(Debug)]
+pub struct Subscription<'a> {
+    /// The blue writer.
+    pub source: SocketAddr,
+    /// Where the copy left the blue side's log.
+    pub fork: &'a Position,
+    /// The green side's resource id.
+    pub owner: &'a str,
+    /// Whether changes must reach a standby before they are confirmed.
+    pub has_standby: bool,
+}
+
+/// Reads a table's row count and checksum, under a snapshot that is already taken.
+pub type PendingChecksum = Boxed<'static, Result<String, EngineError>>;
+
+/// A running server. Every operation can be repeated.
+#[async_trait]
+pub trait Cutover: Send + Sync {
+    /// The end of what it has written, or has replayed as a replica.
+    async fn position(&self) -> Result<Position, EngineError>;
+
+    /// How much log lies in `position` and not in `other`, with its unit; none if there is none.
+    fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError>;
+
+    /// Sentences about everything that logical replication from this server would miss.
+    async fn obstacles(&self, master_user: &str) -> Result<Vec<String>, EngineError>;
+
+    /// Keeps its changes for a subscriber from here on.
+    async fn publish(&self, master_user: &str) -> Result<(), EngineError>;
+
+    /// A position after every commit so far, which a subscriber will reach.
+    async fn barrier(&self) -> Result<Position, EngineError>;
+
+    /// Where this promoted replica left its source's log.
+    async fn fork(&self) -> Result<Position, EngineError>;
+
+    /// Has it follow logically. Returns why it does not at this moment.
+    async fn subscribe(
+        &self,
+        subscription: &Subscription<'_>,
+    ) -> Result<Option<String>, EngineError>;
+
+    /// Whether this subscriber has committed everything before a barrier.
+    async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError>;
+
+    /// Removes what `publish` and `subscribe` created.
+    async fn unlink(&self) -> Result<(), EngineError>;
+
+    /// Disconnects the clients of a server that was closed by its parameters. True once none can write.
+    async fn exclude_clients(&self) -> Result<bool, EngineError>;
+
+    /// The users' tables.
+    async fn tables(&self) -> Result<Vec<TableSpec>, EngineError>;
+
+    /// Makes writes to a table wait until the result is dropped, for two seconds at most. None if the table is too busy.
+    async fn hold_writes(&self, table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError>;
+
+    /// Takes a snapshot. Equal rows have equal checksums in every version.
+    async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError>;
+
+    /// The sequences that a subscriber does not get.
+    async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;
+
+    /// Sets them, and returns once all that it has applied is as durable as a client's commit.
+    async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError>;
+}

@@ -1,0 +1,230 @@
+//! MySQL's and MariaDB's part in blue/green deployments. The green side follows the blue one as an external source (`external`).
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use quorate_engines::{
+    Cutover, EngineError, PendingChecksum, Position, SequenceValue, Subscription, TableSpec,
+};
+
+use crate::admin::{identifier, literal};
+use crate::archiving::logged_by;
+use crate::checksums::{KEEP_ROWS, SESSION, column, first};
+use crate::external::{APPLIER_USER, PROGRESS, SOURCE};
+use crate::replay::parse_transactions;
+use crate::running::of_clients;
+use crate::writes::{LOCK_WAIT_TIMEOUT, UNLOGGED, WAIT};
+use crate::{Flavour, REPLICATION_USER, RunningMysql, keep_external_source};
+
+const DOING: &str = "replicate between blue and green";
+/// The longest switchover.
+const SCAN_MAX: Duration = Duration::from_secs(3_600);
+const OF_USERS: &str =
+    "table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
+
+impl RunningMysql {
+    async fn value(&self, sql: &str) -> Result<String, EngineError> {
+        Ok(first(&self.ask(DOING, sql).await?))
+    }
+
+    async fn follows_blue(&self) -> Result<bool, EngineError> {
+        Ok(self.value(&format!("SELECT user FROM {SOURCE}")).await? == REPLICATION_USER)
+    }
+}
+
+#[async_trait]
+impl Cutover for RunningMysql {
+    async fn position(&self) -> Result<Position, EngineError> {
+        let logged = Position(
+            first(&self.ask_log(DOING, logged_by(self.flavour())).await?).replace('\n', ""),
+        );
+        if self.flavour() == Flavour::Mysql {
+            return Ok(logged);
+        }
+        // A copy of MariaDB begins with an empty binary log.
+        let applied = Position(self.applied_gtids().await?);
+        Ok(if self.excess(&applied, &logged)?.is_some() {
+            applied
+        } else {
+            logged
+        })
+    }
+
+    fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
+        let [own, other] = [position, other].map(|it| parse_transactions(self.flavour(), &it.0));
+        Ok((!other.covers(&own)).then(|| format!("{} transactions", own.count_beyond(&other))))
+    }
+
+    async fn obstacles(&self, _master_user: &str) -> Result<Vec<String>, EngineError> {
+        let sql = format!(
+            "SELECT CONCAT('The table ', table_schema, '.', table_name, ' is a MEMORY table, whose rows are not copied.') FROM information_schema.tables WHERE engine = 'MEMORY' AND {OF_USERS}
+            UNION ALL SELECT 'It follows an external source: CALL mysql.rds_reset_external_source.' FROM {SOURCE}"
+        );
+        Ok(self
+            .session()
+            .ask_within(SCAN_MAX, DOING, &sql)
+            .await?
+            .iter()
+            .map(|row| column(row, 0))
+            .collect())
+    }
+
+    async fn publish(&self, _master_user: &str) -> Result<(), EngineError> {
+        // The binary log has all changes.
+        Ok(())
+    }
+
+    async fn barrier(&self) -> Result<Position, EngineError> {
+        self.position().await
+    }
+
+    async fn fork(&self) -> Result<Position, EngineError> {
+        // MySQL's has the server's own transactions too, under a UUID that the source ignores.
+        self.applied_gtids().await.map(Position)
+    }
+
+    async fn subscribe(&self, wanted: &Subscription<'_>) -> Result<Option<String>, EngineError> {
+        let (host, port) = (wanted.source.ip(), wanted.source.port());
+        if self
+            .value(&format!(
+                "SELECT 1 FROM {SOURCE} WHERE host = '{host}' AND port = {port}"
+            ))
+            .await?
+            .is_empty()
+        {
+            let start = if self.follows_blue().await? {
+                String::new()
+            } else {
+                format!(
+                    ", file = NULL, position = NULL, by_gtid = 1, skip_one = 0, in_doubt = NULL, gtids = {}",
+                    literal(&wanted.fork.0)?
+                )
+            };
+            self.ask_apart(DOING, &[
+                "START TRANSACTION",
+                &format!("REPLACE INTO {SOURCE} VALUES (1, '{host}', {port}, '{REPLICATION_USER}', '', 1, 0)"),
+                &format!("UPDATE {PROGRESS} SET turn = turn + 1, state = 'starting', owner = NULL, errno = 0, error = NULL{start}"),
+                "COMMIT",
+            ]).await?;
+            // The task may wait for a source that is gone.
+            self.applying().lock().await.take();
+        }
+        keep_external_source(self, wanted.owner).await?;
+        let trouble = self.value(&format!("SELECT CONCAT_WS(' ', CONCAT('Replication is ', state, '.'), error) FROM {PROGRESS} WHERE state <> 'running'")).await?;
+        Ok(Some(trouble).filter(|it| !it.is_empty()))
+    }
+
+    async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError> {
+        Ok(self
+            .excess(
+                barrier,
+                &Position(self.value(&format!("SELECT gtids FROM {PROGRESS}")).await?),
+            )?
+            .is_none())
+    }
+
+    async fn unlink(&self) -> Result<(), EngineError> {
+        if !self.follows_blue().await? {
+            return Ok(());
+        }
+        self.ask_apart(DOING, &[
+            "START TRANSACTION",
+            &format!("DELETE FROM {SOURCE}"),
+            &format!("UPDATE {PROGRESS} SET turn = turn + 1, state = 'stopped', file = NULL, position = NULL, gtids = NULL, behind = NULL, in_doubt = NULL, errno = 0, error = NULL"),
+            "COMMIT",
+            UNLOGGED,
+            &format!("DROP USER IF EXISTS {APPLIER_USER}@localhost"),
+        ]).await
+    }
+
+    async fn exclude_clients(&self) -> Result<bool, EngineError> {
+        // Their locks would hold up `read_only`. The variable is set once all commits have ended.
+        self.end_connections(DOING, &format!("{} AND user NOT IN ('{APPLIER_USER}', '{REPLICATION_USER}', 'unauthenticated user')", of_clients())).await?;
+        Ok(!matches!(
+            self.value("SELECT @@GLOBAL.read_only").await?.as_str(),
+            "0" | "OFF"
+        ))
+    }
+
+    async fn tables(&self) -> Result<Vec<TableSpec>, EngineError> {
+        let (session, mut tables) = (self.session(), Vec::new());
+        let listed = format!(
+            "SELECT table_schema, table_name, data_length FROM information_schema.tables WHERE table_type <> 'SEQUENCE' AND engine IN ('{}') AND {OF_USERS}",
+            KEEP_ROWS.join("', '")
+        );
+        for row in session.ask_within(SCAN_MAX, DOING, &listed).await? {
+            let (database, name) = (column(&row, 0), identifier(&column(&row, 1)));
+            let stored = format!(
+                "SHOW COLUMNS FROM {}.{name} WHERE COALESCE(Extra, '') NOT LIKE '% GENERATED%'",
+                identifier(&database)
+            );
+            let columns = session
+                .ask(DOING, &stored)
+                .await?
+                .iter()
+                .map(|row| identifier(&column(row, 0)))
+                .collect();
+            tables.push(TableSpec {
+                database,
+                name,
+                columns,
+                bytes: column(&row, 2).parse().unwrap_or(0),
+            });
+        }
+        Ok(tables)
+    }
+
+    async fn hold_writes(&self, _table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError> {
+        // A lock on one table could make an application's transaction the victim of a deadlock.
+        let lock = match self.flavour() {
+            Flavour::Mariadb => "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
+            Flavour::Mysql => "FLUSH TABLES WITH READ LOCK",
+        };
+        let session = self.session();
+        session
+            .ask(DOING, &format!("{WAIT}, wait_timeout = 2"))
+            .await?;
+        for sql in lock.split(';') {
+            match session.ask(DOING, sql).await {
+                Err(error) if error.mysql_code() == Some(LOCK_WAIT_TIMEOUT) => return Ok(None),
+                other => other?,
+            };
+        }
+        Ok(Some(Box::new(session)))
+    }
+
+    async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError> {
+        let session = self.session();
+        for sql in [
+            SESSION,
+            "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ",
+            "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
+        ] {
+            session.ask(DOING, sql).await?;
+        }
+        let values = String::from_iter(
+            table
+                .columns
+                .iter()
+                .map(|name| format!(", IFNULL(CRC32(CAST({name} AS BINARY)), '')")),
+        );
+        let query = format!(
+            "SELECT CONCAT_WS(' ', COUNT(*), SUM(CRC32(CONCAT_WS(',', ''{values})))) FROM {}.{}",
+            identifier(&table.database),
+            table.name
+        );
+        Ok(Box::pin(async move {
+            Ok(first(&session.ask_within(SCAN_MAX, DOING, &query).await?))
+        }))
+    }
+
+    async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
+        // Counters follow the rows, and MariaDB logs its sequences.
+        Ok(Vec::new())
+    }
+
+    async fn complete(&self, _sequences: &[SequenceValue]) -> Result<(), EngineError> {
+        // The applier commits as a client does.
+        Ok(())
+    }
+}

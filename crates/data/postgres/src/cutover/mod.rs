@@ -1,0 +1,7 @@
+//! PostgreSQL's part in blue/green deployments: one publication and one subscription for each database with tables.
+
+mod obstacles;
+mod replication;
+mod server;
+mod session;
+mod tables;

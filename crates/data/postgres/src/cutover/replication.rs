@@ -1,0 +1,143 @@
+//! Publications, slots and subscriptions. A subscription begins where the physical copy ended, as with `pg_createsubscriber`.
+
+use std::time::Duration;
+
+use quorate_engines::{EngineError, Subscription};
+
+use super::obstacles::BASELINE;
+use super::session::{RELATIONS, Session, databases, texts};
+use crate::conninfo::quote;
+use crate::roles::{identifier, literal};
+use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, Upstream};
+
+/// Of publications and subscriptions, and the prefix of slots.
+pub(super) const NAME: &str = "rds_blue_green";
+/// Each takes a lock.
+const TABLES_AT_ONCE: usize = 50;
+
+async fn slot_name(session: &Session) -> Result<String, EngineError> {
+    Ok(session
+        .texts(&format!("SELECT '{NAME}_' || md5(current_database())"))
+        .await?
+        .concat())
+}
+
+/// Tables are listed one by one. Under FOR ALL TABLES, a later table without a key would refuse the application's updates.
+pub(super) async fn publish(server: &RunningPostgres) -> Result<(), EngineError> {
+    unlink(server).await?;
+    for database in databases(server).await? {
+        let session = Session::open(server, &database).await?;
+        let tables = session
+            .texts(&format!(
+                "SELECT 'ONLY ' || c.oid::regclass::text FROM {RELATIONS} AND relkind = 'r'"
+            ))
+            .await?;
+        if tables.is_empty() {
+            continue;
+        }
+        if session.texts(&format!("SELECT '' WHERE has_database_privilege('{REPLICATION_ROLE}', current_database(), 'CONNECT')")).await?.is_empty() {
+            session.run(&format!("GRANT CONNECT ON DATABASE {} TO {REPLICATION_ROLE}", identifier(&database))).await?;
+        }
+        // A new slot waits for the open transactions.
+        session
+            .run(&format!(
+                "SET statement_timeout = 0; SET lock_timeout = 0; CREATE PUBLICATION {NAME}"
+            ))
+            .await?;
+        for some in tables.chunks(TABLES_AT_ONCE) {
+            session
+                .run(&format!(
+                    "ALTER PUBLICATION {NAME} ADD TABLE {}",
+                    some.join(", ")
+                ))
+                .await?;
+        }
+        session
+            .run(&format!(
+                "SELECT pg_create_logical_replication_slot('{}', 'pgoutput')",
+                slot_name(&session).await?
+            ))
+            .await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn subscribe(
+    server: &RunningPostgres,
+    wanted: &Subscription<'_>,
+) -> Result<Option<String>, EngineError> {
+    let upstream = Upstream {
+        host: wanted.source.ip().to_string(),
+        port: wanted.source.port(),
+        server_name: None,
+        slot: None,
+        application_name: NAME.to_owned(),
+        tls: server.paths().client_tls(),
+        connect_timeout: Duration::from_secs(5),
+    };
+    let commits = if wanted.has_standby { "on" } else { "off" };
+    let own = format!(
+        "pg_subscription s WHERE subname = '{NAME}' AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())"
+    );
+    for database in databases(server).await? {
+        // Later values win. An apply worker may be silent for longer than a standby.
+        let conninfo = literal(&format!(
+            "{} dbname={} tcp_user_timeout=0 options='-c wal_sender_timeout=0'",
+            upstream.conninfo(),
+            quote(&database)
+        ));
+        let session = Session::open(server, &database).await?;
+        // The copy has the blue side's publication until it has subscribed.
+        if !session
+            .texts(&format!(
+                "SELECT '' FROM pg_publication WHERE pubname = '{NAME}'"
+            ))
+            .await?
+            .is_empty()
+        {
+            let (slot, fork) = (slot_name(&session).await?, literal(&wanted.fork.0));
+            session.run(&format!(
+                "SET statement_timeout = 0;
+                CREATE SUBSCRIPTION {NAME} CONNECTION {conninfo} PUBLICATION {NAME}
+                    WITH (create_slot = false, slot_name = '{slot}', copy_data = false, enabled = false, streaming = off);
+                SELECT pg_replication_origin_advance('pg_' || s.oid, {fork}) FROM {own};
+                DROP PUBLICATION {NAME}"
+            )).await?;
+        }
+        if !session.texts(&format!("SELECT '' FROM {own} AND (subconninfo <> {conninfo} OR subsynccommit <> '{commits}' OR NOT subenabled)")).await?.is_empty() {
+            session.run(&format!("ALTER SUBSCRIPTION {NAME} CONNECTION {conninfo}; ALTER SUBSCRIPTION {NAME} SET (synchronous_commit = {commits}); ALTER SUBSCRIPTION {NAME} ENABLE")).await?;
+        }
+    }
+    let stopped = lagging(server, "0/1").await?;
+    Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why; each database needs one of max_logical_replication_workers.", stopped.join(", "))))
+}
+
+/// The databases whose workers have not reached a position. A worker applies all that comes before the message that it has received.
+pub(super) async fn lagging(
+    server: &RunningPostgres,
+    position: &str,
+) -> Result<Vec<String>, EngineError> {
+    let sql = format!(
+        "SELECT datname::text FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE subname = '{NAME}'
+        AND NOT EXISTS (SELECT FROM pg_stat_subscription WHERE subid = s.oid AND relid IS NULL AND received_lsn >= {}::pg_lsn)",
+        literal(position)
+    );
+    texts(&*server.admin().await?, &sql).await
+}
+
+pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> {
+    let slots = format!("pg_replication_slots WHERE starts_with(slot_name, '{NAME}')");
+    for database in databases(server).await? {
+        let session = Session::open(server, &database).await?;
+        if !session.texts(&format!("SELECT '' FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subname = '{NAME}' AND datname = current_database()")).await?.is_empty() {
+            session.run(&format!("ALTER SUBSCRIPTION {NAME} DISABLE")).await?;
+            session.run(&format!("ALTER SUBSCRIPTION {NAME} SET (slot_name = NONE); DROP SUBSCRIPTION {NAME}")).await?;
+        }
+        session
+            .run(&format!("DROP PUBLICATION IF EXISTS {NAME}"))
+            .await?;
+    }
+    let admin = Session::open(server, ADMIN_DATABASE).await?;
+    admin.run(&format!("SELECT pg_terminate_backend(active_pid, 1000) FROM {slots}; SELECT pg_drop_replication_slot(slot_name) FROM {slots}")).await?;
+    admin.run(&format!("DROP TABLE IF EXISTS {BASELINE}")).await
+}

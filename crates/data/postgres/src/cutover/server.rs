@@ -1,0 +1,110 @@
+//! PostgreSQL behind the trait.
+
+use async_trait::async_trait;
+use quorate_engines::{
+    Cutover, EngineError, PendingChecksum, Position, SequenceValue, Subscription, TableSpec,
+    WalPosition,
+};
+
+use super::session::{DOING, Session, texts};
+use super::{obstacles, replication, tables};
+use crate::config::CLOSED;
+use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE, RunningPostgres};
+
+fn parse(position: &Position) -> Result<WalPosition, EngineError> {
+    position.0.parse().map_err(|_| EngineError::Unexpected {
+        doing: DOING.to_owned(),
+        answer: position.0.clone(),
+    })
+}
+
+#[async_trait]
+impl Cutover for RunningPostgres {
+    async fn position(&self) -> Result<Position, EngineError> {
+        let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
+        Ok(Position(texts(&*self.admin().await?, sql).await?.concat()))
+    }
+
+    fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
+        let bytes = parse(position)?.bytes_since(parse(other)?);
+        Ok((bytes > 0).then(|| format!("{bytes} bytes of WAL")))
+    }
+
+    async fn obstacles(&self, master_user: &str) -> Result<Vec<String>, EngineError> {
+        obstacles::find(self, master_user).await
+    }
+
+    async fn publish(&self, master_user: &str) -> Result<(), EngineError> {
+        replication::publish(self).await?;
+        obstacles::record_baseline(self, master_user).await
+    }
+
+    async fn barrier(&self) -> Result<Position, EngineError> {
+        let session = Session::open(self, ADMIN_DATABASE).await?;
+        Ok(Position(
+            session
+                .texts("SELECT pg_logical_emit_message(true, 'rds_blue_green', '')::text")
+                .await?
+                .concat(),
+        ))
+    }
+
+    async fn fork(&self) -> Result<Position, EngineError> {
+        let sql = "SELECT pg_read_file(format('pg_wal/%s.history', left(pg_walfile_name(pg_current_wal_lsn()), 8)), 0, 16777216, true)";
+        let history = texts(&*self.admin().await?, sql).await?.concat();
+        Ok(Position(
+            history
+                .lines()
+                .rev()
+                .find_map(|line| line.split('\t').nth(1))
+                .unwrap_or("0/0")
+                .to_owned(),
+        ))
+    }
+
+    async fn subscribe(
+        &self,
+        subscription: &Subscription<'_>,
+    ) -> Result<Option<String>, EngineError> {
+        replication::subscribe(self, subscription).await
+    }
+
+    async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError> {
+        Ok(replication::lagging(self, &barrier.0).await?.is_empty())
+    }
+
+    async fn unlink(&self) -> Result<(), EngineError> {
+        replication::unlink(self).await
+    }
+
+    async fn exclude_clients(&self) -> Result<bool, EngineError> {
+        let admin = self.admin().await?;
+        let is_closed =
+            texts(&admin, &format!("SELECT current_setting('{CLOSED}', true)")).await? == ["on"];
+        let end = format!(
+            "SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity WHERE usename NOT IN ('{ADMIN_ROLE}', '{REPLICATION_ROLE}')"
+        );
+        Ok(is_closed && texts(&admin, &end).await?.is_empty())
+    }
+
+    async fn tables(&self) -> Result<Vec<TableSpec>, EngineError> {
+        tables::list(self).await
+    }
+
+    async fn hold_writes(&self, table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError> {
+        tables::hold_writes(self, table).await
+    }
+
+    async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError> {
+        tables::snapshot(self, table).await
+    }
+
+    async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
+        tables::sequences(self).await
+    }
+
+    async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError> {
+        tables::set_sequences(self, sequences).await?;
+        self.barrier().await.map(drop)
+    }
+}

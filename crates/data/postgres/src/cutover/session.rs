@@ -1,0 +1,66 @@
+//! The administrator's sessions in users' databases.
+
+use quorate_engines::EngineError;
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{Client, Row};
+
+use crate::admin::Commits;
+use crate::error::sql_error;
+use crate::{ADMIN_DATABASE, RunningPostgres};
+
+pub(super) const DOING: &str = "replicate between blue and green";
+
+/// The users' relations, as `c`. With the administrator's search path, `regclass` prints their schemas.
+pub(super) const RELATIONS: &str = "pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND c.relnamespace::regnamespace::text <> 'information_schema'";
+
+/// Its commits wait for the standby.
+pub(super) struct Session(pub(super) Client);
+
+impl Session {
+    pub(super) async fn open(
+        server: &RunningPostgres,
+        database: &str,
+    ) -> Result<Session, EngineError> {
+        server
+            .admin
+            .connect(database, Commits::Synchronous)
+            .await
+            .map(Session)
+            .map_err(sql_error(DOING))
+    }
+
+    pub(super) async fn run(&self, sql: &str) -> Result<(), EngineError> {
+        self.0.batch_execute(sql).await.map_err(sql_error(DOING))
+    }
+
+    pub(super) async fn rows(
+        &self,
+        sql: &str,
+        values: &[&(dyn ToSql + Sync)],
+    ) -> Result<Vec<Row>, EngineError> {
+        self.0.query(sql, values).await.map_err(sql_error(DOING))
+    }
+
+    pub(super) async fn texts(&self, sql: &str) -> Result<Vec<String>, EngineError> {
+        texts(&self.0, sql).await
+    }
+}
+
+/// The first column, without NULLs.
+pub(super) async fn texts(client: &Client, sql: &str) -> Result<Vec<String>, EngineError> {
+    Ok(client
+        .query(sql, &[])
+        .await
+        .map_err(sql_error(DOING))?
+        .iter()
+        .filter_map(|row| row.get(0))
+        .collect())
+}
+
+/// A session in `template1` would make CREATE DATABASE wait.
+pub(super) async fn databases(server: &RunningPostgres) -> Result<Vec<String>, EngineError> {
+    let sql = format!(
+        "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN ('template1', '{ADMIN_DATABASE}') ORDER BY 1"
+    );
+    texts(&*server.admin().await?, &sql).await
+}

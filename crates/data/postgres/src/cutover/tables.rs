@@ -1,0 +1,129 @@
+//! Tables and sequences, read on the blue side and checked or set on the green one.
+
+use futures_util::future::try_join_all;
+use quorate_engines::{EngineError, PendingChecksum, SequenceValue, TableSpec};
+use tokio_postgres::error::SqlState;
+
+use super::session::{DOING, RELATIONS, Session, databases};
+use crate::RunningPostgres;
+use crate::checksums::SESSION;
+use crate::error::sql_error;
+use crate::roles::literal;
+
+pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, EngineError> {
+    let sql = format!(
+        "SELECT c.oid::regclass::text, ARRAY(SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
+            coalesce(pg_table_size(c.oid), 0) FROM {RELATIONS} AND relkind = 'r' ORDER BY 1"
+    );
+    let mut tables = Vec::new();
+    for database in databases(server).await? {
+        let rows = Session::open(server, &database)
+            .await?
+            .rows(&sql, &[])
+            .await?;
+        tables.extend(rows.iter().map(|row| TableSpec {
+            database: database.clone(),
+            name: row.get(0),
+            columns: row.get(1),
+            bytes: row.get::<_, i64>(2).unsigned_abs(),
+        }));
+    }
+    Ok(tables)
+}
+
+/// The wait ends before an application's deadlock check. Its own early check cancels an autovacuum.
+pub(super) async fn hold_writes(
+    server: &RunningPostgres,
+    table: &TableSpec,
+) -> Result<Option<Box<dyn Send>>, EngineError> {
+    let session = Session::open(server, &table.database).await?;
+    let lock = format!(
+        "SET lock_timeout = 400; SET deadlock_timeout = 50; SET idle_in_transaction_session_timeout = 2000; BEGIN; LOCK ONLY {} IN SHARE MODE",
+        table.name
+    );
+    match session.0.batch_execute(&lock).await {
+        Ok(()) => Ok(Some(Box::new(session))),
+        Err(error)
+            if [
+                Some(&SqlState::LOCK_NOT_AVAILABLE),
+                Some(&SqlState::T_R_DEADLOCK_DETECTED),
+            ]
+            .contains(&error.code()) =>
+        {
+            Ok(None)
+        }
+        Err(error) => Err(sql_error(DOING)(error)),
+    }
+}
+
+pub(super) async fn snapshot(
+    server: &RunningPostgres,
+    table: &TableSpec,
+) -> Result<PendingChecksum, EngineError> {
+    let (session, name) = (Session::open(server, &table.database).await?, &table.name);
+    session
+        .run(&format!("{SESSION}; SET statement_timeout = 0"))
+        .await?;
+    session
+        .run(&format!(
+            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT FROM ONLY {name} LIMIT 0"
+        ))
+        .await?;
+    let query = format!(
+        "SELECT concat(count(*), ' ', sum(hashtextextended(textin(record_out(ROW({}))) COLLATE \"C\", 0))) FROM ONLY {name}",
+        table.columns.join(", ")
+    );
+    Ok(Box::pin(async move {
+        Ok(session.texts(&query).await?.concat())
+    }))
+}
+
+pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceValue>, EngineError> {
+    let mut values = Vec::new();
+    for database in &databases(server).await? {
+        let session = &Session::open(server, database).await?;
+        let read = |name: String| async move {
+            let row = session
+                .0
+                .query_one(&format!("SELECT last_value, is_called FROM {name}"), &[])
+                .await
+                .map_err(sql_error(DOING))?;
+            Ok::<_, EngineError>(SequenceValue {
+                database: database.clone(),
+                name,
+                value: row.get(0),
+                is_called: row.get(1),
+            })
+        };
+        let names = session
+            .texts(&format!(
+                "SELECT c.oid::regclass::text FROM {RELATIONS} AND relkind = 'S'"
+            ))
+            .await?;
+        values.extend(try_join_all(names.into_iter().map(read)).await?);
+    }
+    Ok(values)
+}
+
+pub(super) async fn set_sequences(
+    server: &RunningPostgres,
+    sequences: &[SequenceValue],
+) -> Result<(), EngineError> {
+    for of_database in sequences.chunk_by(|a, b| a.database == b.database) {
+        let session = Session::open(server, &of_database[0].database).await?;
+        // Each takes a lock.
+        for some in of_database.chunks(500) {
+            session
+                .run(&String::from_iter(some.iter().map(|it| {
+                    format!(
+                        "SELECT setval({}, '{}', {});",
+                        literal(&it.name),
+                        it.value,
+                        it.is_called
+                    )
+                })))
+                .await?;
+        }
+    }
+    Ok(())
+}

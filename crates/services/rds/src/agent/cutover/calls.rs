@@ -1,0 +1,164 @@
+//! Calls to the writer of another database, on whichever node it runs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use quorate_control::NodeRecord;
+use quorate_engines::{PendingChecksum, Position, SequenceValue, SqlServer, TableSpec};
+use quorate_neighbours::offer;
+use quorate_region::transport::{Requester, Router};
+use serde::{Deserialize, Serialize};
+
+use super::tasks::POLL_EVERY;
+use crate::agent::{AgentHost, StepError};
+use crate::blue_green::Side;
+use crate::model::Follower;
+
+const METHOD: &str = "rds.cutover";
+/// Between regions: a replica cluster's resource id. The answer is its source's position.
+pub(super) const SOURCE_POSITION: &str = "rds.source-position";
+/// Writes to a table are held for so long at most, while the green side catches up.
+pub(super) const REACH_WITHIN: Duration = Duration::from_millis(500);
+/// A snapshot that nobody has asked for by then is dropped.
+const SNAPSHOT_TTL: Duration = Duration::from_secs(10);
+
+/// The answer is a text, or none for "not yet".
+#[derive(Serialize, Deserialize)]
+pub(super) enum Request {
+    Position,
+    ExcludeClients,
+    /// Waits for a barrier, up to `REACH_WITHIN`.
+    Reach(Position),
+    /// The answer is a ticket for `Checksum`.
+    Snapshot(TableSpec),
+    Checksum(String),
+    Complete(Vec<SequenceValue>),
+}
+
+type Snapshots = Arc<Mutex<BTreeMap<String, PendingChecksum>>>;
+
+impl AgentHost {
+    pub(super) fn running_server(&self, member: &str) -> Result<Arc<dyn SqlServer>, StepError> {
+        self.server_of(member)
+            .ok_or_else(|| StepError::Host(String::from("The writer is not running.")))
+    }
+
+    pub(super) async fn ask_writer(
+        &self,
+        side: &Side,
+        request: Request,
+    ) -> Result<Option<String>, StepError> {
+        let away = || StepError::Host(format!("{} has no running writer.", side.name()));
+        let writer = side.writer().ok_or_else(away)?;
+        let address = self
+            .catalog
+            .view()
+            .read::<NodeRecord>(writer.node.as_str())?
+            .ok_or_else(away)?
+            .record
+            .address;
+        let within = Duration::from_secs(if matches!(request, Request::Checksum(_)) {
+            3_600
+        } else {
+            5
+        });
+        let answer = self
+            .caller
+            .call(
+                &writer.node,
+                address,
+                METHOD,
+                &(writer.member, request),
+                within,
+            )
+            .await;
+        answer.map_err(|error| StepError::Host(format!("{}: {error}", side.name())))
+    }
+}
+
+pub(in crate::agent) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+    let (own, snapshots) = (host.clone(), Snapshots::default());
+    router.on(
+        METHOD,
+        move |_: Requester, (member, request): (String, Request)| {
+            let (host, snapshots) = (own.clone(), snapshots.clone());
+            async move {
+                answer(&host, snapshots, &member, request)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        },
+    );
+    let own = host.clone();
+    offer(
+        &host.links,
+        router,
+        SOURCE_POSITION,
+        move |from, replica: String| {
+            let host = own.clone();
+            async move {
+                let view = host.catalog.view();
+                let Some(follower) = view.read::<Follower>(&Follower::id(&from, &replica))? else {
+                    return Ok(None);
+                };
+                let Some(source) = Side::find(view, &follower.record.source)? else {
+                    return Ok(None);
+                };
+                host.ask_writer(&source, Request::Position).await
+            }
+        },
+    );
+}
+
+async fn answer(
+    host: &AgentHost,
+    snapshots: Snapshots,
+    member: &str,
+    request: Request,
+) -> Result<Option<String>, StepError> {
+    let (server, began) = (host.running_server(member)?, Instant::now());
+    let (server, done) = (server.cutover(), Some(String::new()));
+    Ok(match request {
+        Request::Position => Some(server.position().await?.0),
+        Request::ExcludeClients => server.exclude_clients().await?.then(String::new),
+        Request::Reach(barrier) => {
+            while !server.has_applied(&barrier).await? {
+                if began.elapsed() > REACH_WITHIN {
+                    return Ok(None);
+                }
+                tokio::time::sleep(POLL_EVERY).await;
+            }
+            done
+        }
+        Request::Snapshot(table) => {
+            let (ticket, pending) = (
+                rand::random::<u64>().to_string(),
+                server.snapshot(&table).await?,
+            );
+            snapshots
+                .lock()
+                .expect("no holder panics")
+                .insert(ticket.clone(), pending);
+            let expiring = ticket.clone();
+            tokio::spawn(async move {
+                tokio::time::sleep(SNAPSHOT_TTL).await;
+                snapshots
+                    .lock()
+                    .expect("no holder panics")
+                    .remove(&expiring);
+            });
+            Some(ticket)
+        }
+        Request::Checksum(ticket) => {
+            let Some(pending) = snapshots.lock().expect("no holder panics").remove(&ticket) else {
+                return Ok(None);
+            };
+            Some(pending.await?)
+        }
+        Request::Complete(sequences) => {
+            server.complete(&sequences).await?;
+            done
+        }
+    })
+}

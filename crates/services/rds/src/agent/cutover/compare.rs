@@ -1,0 +1,101 @@
+//! Compares every table of the two sides while clients write to the blue one.
+//!
+//! Writes to a table are held until the green side has them all and both sides have a snapshot. The scans then hold up nobody.
+
+use std::time::{Duration, Instant};
+
+use quorate_engines::{Cutover, TableSpec};
+
+use super::calls::{REACH_WITHIN, Request};
+use crate::agent::{AgentHost, StepError};
+use crate::blue_green::Side;
+
+/// A smaller table is first compared without holding its writes. Most are quiet.
+const SMALL_BYTES: u64 = 8 << 20;
+/// The server ends a hold by itself a little later.
+const HOLD_MAX: Duration = Duration::from_millis(1_500);
+/// Clients get this much time between two attempts.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) struct Comparison<'a> {
+    pub(super) host: &'a AgentHost,
+    pub(super) blue: &'a dyn Cutover,
+    pub(super) green: &'a Side,
+}
+
+impl Comparison<'_> {
+    /// A sentence for each table that differs. The controller bounds the time.
+    pub(super) async fn differences(&self) -> Result<Vec<String>, StepError> {
+        let mut found = Vec::new();
+        for table in self.blue.tables().await? {
+            if table.bytes < SMALL_BYTES
+                && self
+                    .checksums(&table, None)
+                    .await?
+                    .is_some_and(|[blue, green]| blue == green)
+            {
+                continue;
+            }
+            let sums = self.checksums_at_one_position(&table).await?;
+            if sums[0] != sums[1] {
+                let [blue, green] = sums
+                    .each_ref()
+                    .map(|sum| sum.split(' ').next().unwrap_or_default());
+                found.push(format!("The table {} in {} differs ({blue} rows on the blue side, {green} on the green one): the green side was written to, or lacks changes.", table.name, table.database));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Whether the green side applies all commits so far within `REACH_WITHIN`.
+    pub(super) async fn is_close(&self) -> Result<bool, StepError> {
+        Ok(self
+            .host
+            .ask_writer(self.green, Request::Reach(self.blue.barrier().await?))
+            .await?
+            .is_some())
+    }
+
+    pub(super) async fn catch_up(&self) -> Result<(), StepError> {
+        while !self.is_close().await? {}
+        Ok(())
+    }
+
+    async fn checksums_at_one_position(&self, table: &TableSpec) -> Result<[String; 2], StepError> {
+        loop {
+            self.catch_up().await?;
+            let began = Instant::now();
+            if let Some(hold) = self.blue.hold_writes(table).await?
+                && tokio::time::timeout(REACH_WITHIN * 2, self.is_close())
+                    .await
+                    .unwrap_or(Ok(false))?
+                && let Some(sums) = self.checksums(table, Some((hold, began))).await?
+            {
+                return Ok(sums);
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// None if the hold may have ended before both snapshots were taken.
+    async fn checksums(
+        &self,
+        table: &TableSpec,
+        hold: Option<(Box<dyn Send>, Instant)>,
+    ) -> Result<Option<[String; 2]>, StepError> {
+        let (own, ticket) = tokio::join!(
+            self.blue.snapshot(table),
+            self.host
+                .ask_writer(self.green, Request::Snapshot(table.clone()))
+        );
+        if hold.is_some_and(|(_hold, began)| began.elapsed() > HOLD_MAX) {
+            return Ok(None);
+        }
+        let (own, ticket) = (own?, ticket?.unwrap_or_default());
+        let (blue, green) = tokio::try_join!(
+            async { Ok(own.await?) },
+            self.host.ask_writer(self.green, Request::Checksum(ticket))
+        )?;
+        Ok(green.map(|green| [blue, green]))
+    }
+}

@@ -1,0 +1,324 @@
+//! The work of one side's writer in one stage of a blue/green deployment.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Txn, retry};
+use quorate_engines::{Cutover, Subscription};
+use tokio::time::sleep;
+
+use super::calls::Request;
+use super::compare::Comparison;
+use super::tasks::POLL_EVERY;
+use crate::agent::{AgentHost, StepError};
+use crate::blue_green::{Deployment, Pair, Side, SideState, Stage, Writer};
+
+const STEP_EVERY: Duration = Duration::from_millis(500);
+const FOLLOW_EVERY: Duration = Duration::from_secs(3);
+/// The longest that clients wait before a switchover is canceled.
+const CLOSED_MS_MAX: u64 = 10_000;
+const SENTENCES_MAX: usize = 10;
+
+#[derive(Clone, PartialEq)]
+pub(super) struct Duty {
+    pub(super) id: String,
+    pub(super) stage: Stage,
+    pub(super) is_blue: bool,
+}
+
+pub(super) struct Task {
+    pub(super) host: Arc<AgentHost>,
+    pub(super) duty: Duty,
+    pub(super) writer: Writer,
+}
+
+/// None without sentences.
+fn summary(mut sentences: Vec<String>) -> Option<String> {
+    if sentences.len() > SENTENCES_MAX {
+        let more = sentences.split_off(SENTENCES_MAX).len();
+        sentences.push(format!("There are {more} more."));
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+impl Task {
+    pub(super) async fn run(self) {
+        let cancels =
+            self.duty.is_blue && matches!(self.duty.stage, Stage::Comparing(_) | Stage::Closed(..));
+        loop {
+            let began = std::time::Instant::now();
+            let trouble = self
+                .step()
+                .await
+                .unwrap_or_else(|error| Some(error.to_string()));
+            let noted = self.change(|pair| match &trouble {
+                Some(why) if cancels => pair.cancel(why),
+                _ => self.state(pair).trouble.clone_from(&trouble),
+            });
+            if let Err(error) = noted.await {
+                tracing::warn!(deployment = self.duty.id, %error, "the state of a blue/green deployment was not recorded");
+            }
+            // A large schema is checked less often.
+            let calm = FOLLOW_EVERY
+                .max(began.elapsed() * 10)
+                .min(FOLLOW_EVERY * 10);
+            sleep(
+                if self.duty.stage == Stage::Following && (self.duty.is_blue || trouble.is_none()) {
+                    calm
+                } else {
+                    STEP_EVERY
+                },
+            )
+            .await;
+        }
+    }
+
+    fn state<'p>(&self, pair: &'p mut Pair) -> &'p mut SideState {
+        if self.duty.is_blue {
+            &mut pair.stored.record.blue
+        } else {
+            &mut pair.stored.record.green
+        }
+    }
+
+    /// None once the stage or the writer is another.
+    fn pair(&self) -> Result<Option<Pair>, CatalogError> {
+        let view = self.host.catalog.view();
+        let pair = view
+            .read::<Deployment>(&self.duty.id)?
+            .map(|stored| Pair::read(view, stored))
+            .transpose()?;
+        Ok(pair.filter(|pair| {
+            let side = if self.duty.is_blue {
+                &pair.blue
+            } else {
+                &pair.green
+            };
+            *pair.stage() == self.duty.stage
+                && side.as_ref().and_then(Side::writer).as_ref() == Some(&self.writer)
+        }))
+    }
+
+    async fn change(&self, edit: impl Fn(&mut Pair)) -> Result<(), CatalogError> {
+        retry(|| async {
+            let view = self.host.catalog.current_view().await?;
+            let Some(pair) = self.pair()? else {
+                return Ok(());
+            };
+            let mut next = pair.clone();
+            edit(&mut next);
+            if next != pair {
+                self.host
+                    .catalog
+                    .commit(pair.write(view, &self.host.config.owner, Txn::new(), &next)?)
+                    .await?;
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    async fn enter(&self, stage: Stage) -> Result<Option<String>, StepError> {
+        self.change(|pair| pair.enter(stage.clone())).await?;
+        Ok(None)
+    }
+
+    /// Returns the trouble that users should see.
+    async fn step(&self) -> Result<Option<String>, StepError> {
+        let Some(mut pair) = self.pair()? else {
+            return Ok(None);
+        };
+        let server = self.host.running_server(&self.writer.member)?;
+        if pair.stage().is_over() {
+            let is_replica =
+                !self.duty.is_blue && pair.green.as_ref().is_some_and(Side::is_replica);
+            if !self.state(&mut pair).is_unlinked && !is_replica {
+                server.cutover().unlink().await?;
+            }
+            self.change(|pair| self.state(pair).is_unlinked = true)
+                .await?;
+            return Ok(None);
+        }
+        match pair.sides() {
+            Some((blue, green)) if self.duty.is_blue => {
+                self.step_blue(
+                    blue,
+                    Comparison {
+                        host: &self.host,
+                        blue: server.cutover(),
+                        green,
+                    },
+                )
+                .await
+            }
+            Some((blue, green)) => {
+                self.step_green(server.cutover(), &pair.stored.record, blue, green)
+                    .await
+            }
+            None => Ok(None),
+        }
+    }
+
+    async fn step_blue(
+        &self,
+        blue: &Side,
+        sides: Comparison<'_>,
+    ) -> Result<Option<String>, StepError> {
+        let (server, master) = (sides.blue, blue.master().0);
+        match self.duty.stage {
+            Stage::Publishing => {
+                // A restored database may have the leftovers of its source's deployment.
+                server.unlink().await?;
+                if let Some(why) = summary(server.obstacles(master).await?) {
+                    return self.enter(Stage::Invalid(why)).await;
+                }
+                server.publish(master).await?;
+                self.enter(Stage::Copying(server.barrier().await?)).await
+            }
+            Stage::Following => Ok(summary(server.obstacles(master).await?)),
+            Stage::Comparing(_) => self.compare(blue, &sides).await,
+            Stage::Closed(..) => self.hand_over(master, &sides).await,
+            _ => Ok(None),
+        }
+    }
+
+    async fn compare(
+        &self,
+        blue: &Side,
+        sides: &Comparison<'_>,
+    ) -> Result<Option<String>, StepError> {
+        if let Some(why) = summary(sides.blue.obstacles(blue.master().0).await?) {
+            return Ok(Some(why));
+        }
+        while self
+            .host
+            .ask_writer(sides.green, Request::ExcludeClients)
+            .await?
+            .is_none()
+        {
+            sleep(POLL_EVERY).await;
+        }
+        sides.catch_up().await?;
+        if let Some(why) = summary(sides.differences().await?) {
+            return Ok(Some(why));
+        }
+        sides.catch_up().await?;
+        while !blue.interruption().request(&self.host.catalog).await? {
+            sleep(POLL_EVERY).await;
+        }
+        self.enter(Stage::Closed(
+            UnixMillis(UnixMillis::now().0 + CLOSED_MS_MAX),
+            self.writer.epoch,
+        ))
+        .await
+    }
+
+    async fn hand_over(
+        &self,
+        master: &str,
+        sides: &Comparison<'_>,
+    ) -> Result<Option<String>, StepError> {
+        while !sides.blue.exclude_clients().await? {
+            sleep(POLL_EVERY).await;
+        }
+        let (obstacles, sequences, caught_up) = tokio::join!(
+            sides.blue.obstacles(master),
+            sides.blue.sequences(),
+            sides.catch_up()
+        );
+        let Some(pair) = self.pair()? else {
+            return Ok(None);
+        };
+        if let Some(why) = summary(obstacles?).or(pair.mismatch(self.host.catalog.view())?) {
+            return Ok(Some(why));
+        }
+        caught_up?;
+        self.host
+            .ask_writer(sides.green, Request::Complete(sequences?))
+            .await?;
+        // A writer that has restarted since may lack what it had applied but not flushed.
+        sides.catch_up().await?;
+        self.host
+            .ask_writer(sides.green, Request::Complete(Vec::new()))
+            .await?;
+        self.change(|pair| {
+            if pair.green.as_ref().and_then(Side::writer) == sides.green.writer() {
+                pair.enter(Stage::Opening);
+            } else {
+                pair.cancel("The green side lost its writer.");
+            }
+        })
+        .await?;
+        Ok(None)
+    }
+
+    async fn step_green(
+        &self,
+        server: &dyn Cutover,
+        deployment: &Deployment,
+        blue: &Side,
+        green: &Side,
+    ) -> Result<Option<String>, StepError> {
+        match &self.duty.stage {
+            Stage::Copying(kept_from) if green.is_settled() => {
+                let streams = self
+                    .host
+                    .running_server(&self.writer.member)?
+                    .is_streaming()
+                    .await?;
+                if streams
+                    && server
+                        .excess(kept_from, &server.position().await?)?
+                        .is_none()
+                {
+                    self.change(|pair| {
+                        pair.green.iter_mut().for_each(Side::promote);
+                        pair.enter(Stage::Detaching(kept_from.clone()));
+                    })
+                    .await?;
+                }
+            }
+            Stage::Detaching(kept_from) if green.is_settled() && !green.is_replica() => {
+                let fork = server.fork().await?;
+                if server.excess(kept_from, &fork)?.is_some() {
+                    return self.enter(Stage::Invalid(String::from("The green side restarted during its promotion. Create the deployment again."))).await;
+                }
+                self.change(|pair| {
+                    pair.stored.record.fork = fork.clone();
+                    pair.green
+                        .iter_mut()
+                        .for_each(|it| it.upgrade(deployment.target.clone()));
+                    pair.enter(Stage::Upgrading);
+                })
+                .await?;
+            }
+            Stage::Subscribing | Stage::Following | Stage::Comparing(_) => {
+                let Some(source) = blue.writer() else {
+                    return Ok(Some(String::from("The blue side has no running writer.")));
+                };
+                let trouble = server
+                    .subscribe(&Subscription {
+                        source: source.address,
+                        fork: &deployment.fork,
+                        owner: green.resource_id(),
+                        has_standby: green.has_standby(),
+                    })
+                    .await?;
+                if self.duty.stage != Stage::Subscribing
+                    || trouble.is_some()
+                    || !green.is_complete(self.host.catalog.view())?
+                {
+                    return Ok(trouble);
+                }
+                self.change(|pair| {
+                    self.state(pair).trouble = None;
+                    pair.enter(Stage::Following);
+                })
+                .await?;
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,79 @@
+//! One task for each duty of a writer on this node. A task ends when its duty or its writer changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_control::{CatalogError, key_of};
+use tokio::task::JoinSet;
+
+use super::deployment;
+use crate::agent::AgentHost;
+use crate::blue_green::{Deployment, Pair, Side, Writer};
+use crate::clusters::model::Cluster;
+use crate::model::Instance;
+
+pub(super) const POLL_EVERY: Duration = Duration::from_millis(5);
+
+#[derive(Clone, PartialEq)]
+enum Duty {
+    Deployment(deployment::Duty),
+}
+
+pub(in crate::agent) async fn run(host: &Arc<AgentHost>) {
+    let mut changes = host.catalog.view().watch(&[
+        key_of::<Deployment>(""),
+        key_of::<Instance>(""),
+        key_of::<Cluster>(""),
+    ]);
+    let mut tasks: Vec<((Duty, Writer), JoinSet<()>)> = Vec::new();
+    loop {
+        match duties(host) {
+            Ok(mut due) => {
+                tasks.retain(|(duty, _)| due.contains(duty));
+                due.retain(|duty| tasks.iter().all(|(running, _)| running != duty));
+                tasks.extend(due.into_iter().map(|duty| {
+                    (
+                        duty.clone(),
+                        JoinSet::from_iter([perform(host.clone(), duty)]),
+                    )
+                }));
+            }
+            Err(error) => {
+                tracing::error!(%error, "blue/green deployments and global clusters cannot be read")
+            }
+        }
+        changes.changed().await.expect("the host keeps the view");
+    }
+}
+
+async fn perform(host: Arc<AgentHost>, (duty, writer): (Duty, Writer)) {
+    match duty {
+        Duty::Deployment(duty) => deployment::Task { host, duty, writer }.run().await,
+    }
+}
+
+fn duties(host: &AgentHost) -> Result<Vec<(Duty, Writer)>, CatalogError> {
+    let (view, mut due) = (host.catalog.view(), Vec::new());
+    let mut add = |duty, side: Option<&Side>| {
+        due.extend(
+            side.and_then(Side::writer)
+                .filter(|it| it.node == host.config.node)
+                .map(|writer| (duty, writer)),
+        )
+    };
+    for stored in view.select(Deployment::needs_writers)? {
+        let pair = Pair::read(view, stored)?;
+        for (is_blue, side) in [(true, &pair.blue), (false, &pair.green)] {
+            add(
+                Duty::Deployment(deployment::Duty {
+                    id: pair.stored.id.clone(),
+                    stage: pair.stage().clone(),
+                    is_blue,
+                }),
+                side.as_ref(),
+            );
+        }
+    }
+
+    Ok(due)
+}

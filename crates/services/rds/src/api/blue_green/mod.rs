@@ -1,0 +1,10 @@
+//! The actions on blue/green deployments.
+
+mod create;
+mod describe;
+mod green;
+mod lifecycle;
+
+pub(crate) use create::create;
+pub(crate) use describe::describe;
+pub(crate) use lifecycle::{delete, switch_over};

@@ -1,0 +1,127 @@
+//! The steps of a deployment that need no server. So a switchover ends, one way or the other, even if its agents are gone.
+
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Controller, Endpoint, Plan, Roster, Txn, View, key_of};
+
+use super::{Deployment, Pair, Side, SideState, Stage, rename};
+use crate::catalogue::is_major_upgrade;
+use crate::clusters::model::Cluster;
+use crate::clusters::records::member_endpoint_id;
+use crate::events::ResourceOwner;
+use crate::model::{Access, Instance};
+
+/// Decides about blue/green deployments.
+pub struct DeploymentController {
+    owner: ResourceOwner,
+    is_switching: bool,
+}
+
+impl Controller for DeploymentController {
+    fn plans(&mut self, view: &View, _roster: Roster) -> Result<Vec<Plan>, CatalogError> {
+        let (deployments, mut plans) = (view.list::<Deployment>()?, Vec::new());
+        self.is_switching = deployments.iter().any(|it| it.record.stage.is_switching());
+        for stored in deployments {
+            let what = format!(
+                "blue/green deployment {}: after {:?}",
+                stored.record.name, stored.record.stage
+            );
+            plans.extend(
+                self.decide(view, &Pair::read(view, stored)?, UnixMillis::now())?
+                    .map(|txn| Plan { txn, what }),
+            );
+        }
+        Ok(plans)
+    }
+
+    fn inputs(&self) -> Vec<String> {
+        vec![
+            key_of::<Deployment>(""),
+            key_of::<Instance>(""),
+            key_of::<Cluster>(""),
+        ]
+    }
+
+    fn rest(&self) -> Duration {
+        Duration::from_millis(if self.is_switching { 200 } else { 60_000 })
+    }
+}
+
+impl DeploymentController {
+    /// A controller for this region.
+    pub fn new(owner: ResourceOwner) -> DeploymentController {
+        DeploymentController {
+            owner,
+            is_switching: false,
+        }
+    }
+
+    pub(crate) fn decide(
+        &self,
+        view: &View,
+        pair: &Pair,
+        now: UnixMillis,
+    ) -> Result<Option<Txn>, CatalogError> {
+        let (mut next, mut txn, deployment) = (pair.clone(), Txn::new(), &pair.stored.record);
+        let invalid = |why: &str| Stage::Invalid(why.to_owned());
+        match (pair.stage(), pair.sides()) {
+            (Stage::Deleting, _) => return removal(view, pair),
+            (Stage::Completed | Stage::Invalid(_), _) => next.enter(pair.stage().clone()),
+            (Stage::Opening, None) if pair.green.is_some() => next.enter(Stage::Completed),
+            (_, None) => next.enter(invalid("One of the two sides was deleted.")),
+            // Roles are not replicated.
+            (_, Some((blue, green))) if blue.master() != green.master() => next.green.iter_mut().for_each(|it| it.set_master_password(blue.master().1.clone())),
+            (Stage::Publishing | Stage::Copying(_), Some((_, green))) if !green.is_replica() => next.enter(invalid("The green side was promoted.")),
+            (Stage::Copying(_) | Stage::Detaching(_) | Stage::Upgrading, Some((_, green))) if green.has_failed() => next.enter(invalid("The green side does not start: its events say why.")),
+            (Stage::Upgrading, Some((_, green))) if green.is_settled() => {
+                let (engine, version, _) = green.engine();
+                if is_major_upgrade(engine, version, &deployment.target.version) {
+                    next.enter(invalid("The green side could not be upgraded: its events say why."));
+                } else {
+                    txn = next.complete_green();
+                    next.enter(Stage::Subscribing);
+                }
+            }
+            (Stage::Comparing(deadline), _) if now >= *deadline => next.cancel("The green side did not catch up, or the tables were not compared, within SwitchoverTimeout."),
+            (Stage::Closed(deadline, _), _) if now >= *deadline => next.cancel("The green side did not apply the last changes in time."),
+            (Stage::Closed(_, epoch), Some((blue, _))) if blue.writer().is_none_or(|it| it.epoch != *epoch) => next.cancel("The blue side lost its writer."),
+            (Stage::Opening, Some((blue, green))) if green.is_in_force(view)? => {
+                let (txn, old_name) = rename::exchange(view, deployment, blue, green)?;
+                let mut record = Deployment { stage: Stage::Completed, ..deployment.clone() };
+                let arn = |name| format!("arn:aws:rds:{}:{}:{}:{name}", self.owner.region, self.owner.account, blue.kind());
+                (record.blue.arn, record.green.arn) = (arn(old_name.as_str()), arn(blue.name()));
+                let news = format!("Switchover completed. The former blue side is {old_name}, and is read-only.");
+                return Ok(Some(pair.tell(&self.owner, txn.replace(&pair.stored, &record), &news)));
+            }
+            _ => {}
+        }
+        (next != *pair)
+            .then(|| pair.write(view, &self.owner, txn, &next))
+            .transpose()
+    }
+}
+
+/// The sides that remain become ordinary databases.
+fn removal(view: &View, pair: &Pair) -> Result<Option<Txn>, CatalogError> {
+    let deployment = &pair.stored.record;
+    let is_done = |side: &Option<Side>, state: &SideState| {
+        state.is_unlinked || side.as_ref().is_none_or(Side::is_replica)
+    };
+    if !is_done(&pair.blue, &deployment.blue) || !is_done(&pair.green, &deployment.green) {
+        return Ok(None);
+    }
+    let unused = deployment
+        .later_replicas
+        .keys()
+        .chain(deployment.later_readers.keys());
+    let mut txn = unused.fold(Txn::new().remove(&pair.stored), |txn, name| {
+        txn.discard::<Endpoint>(&member_endpoint_id(name))
+    });
+    for side in pair.blue.iter().chain(&pair.green) {
+        let mut opened = side.clone();
+        opened.set_access(Access::Open);
+        txn = side.write(view, txn, &opened)?;
+    }
+    Ok(Some(txn))
+}

@@ -1,0 +1,117 @@
+//! One blue/green deployment.
+
+use std::collections::BTreeMap;
+
+use quorate_base::{Epoch, UnixMillis};
+use quorate_control::Record;
+use quorate_engines::Position;
+use serde::{Deserialize, Serialize};
+
+use crate::clusters::model::ClusterMember;
+use crate::model::{Instance, Tag};
+
+/// Id in the catalog: `BlueGreenDeploymentIdentifier`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Deployment {
+    pub(crate) name: String,
+    pub(crate) created_at: UnixMillis,
+    pub(crate) tags: Vec<Tag>,
+    /// The end of the green side's identifiers.
+    pub(crate) suffix: String,
+    pub(crate) blue: SideState,
+    pub(crate) green: SideState,
+    pub(crate) target: Target,
+    pub(crate) stage: Stage,
+    /// Where the green side left the blue one's log.
+    pub(crate) fork: Position,
+    /// Why the last switchover was canceled.
+    pub(crate) canceled: Option<String>,
+    /// The green side's read replicas and readers, until it has its version. Their endpoints exist from the start.
+    pub(crate) later_replicas: BTreeMap<String, Instance>,
+    pub(crate) later_readers: BTreeMap<String, ClusterMember>,
+}
+
+/// A side, and the report of its writer's agent.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SideState {
+    pub(crate) resource_id: String,
+    /// Its last ARN, for the time after its deletion.
+    pub(crate) arn: String,
+    pub(crate) trouble: Option<String>,
+    /// Whether publications or subscriptions were removed at the end.
+    pub(crate) is_unlinked: bool,
+}
+
+/// The settings that the green side gets once it is detached.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Target {
+    pub(crate) version: String,
+    pub(crate) version_asked: Option<String>,
+    pub(crate) is_major: bool,
+    pub(crate) class: String,
+    pub(crate) instance_group: String,
+    pub(crate) cluster_group: Option<String>,
+}
+
+/// How far a deployment is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// The blue side is checked, and begins to keep its changes. The green one is its read replica.
+    Publishing,
+    /// The replica replays up to this position, from which the changes are kept.
+    Copying(Position),
+    /// The replica is promoted, at this position or later.
+    Detaching(Position),
+    /// The green side gets its version, class and parameter groups.
+    Upgrading,
+    /// It gets its standby, replicas and readers, and subscribes.
+    Subscribing,
+    /// It follows.
+    Following,
+    /// The green side is closed, and the tables are compared. The switchover is canceled at this time.
+    Comparing(UnixMillis),
+    /// Both are closed, and the last changes are applied. The switchover is canceled at this time, or when blue leaves this epoch.
+    Closed(UnixMillis, Epoch),
+    /// The green side has everything, and opens. There is no way back.
+    Opening,
+    /// The names have moved.
+    Completed,
+    /// The deployment cannot go on, for this reason.
+    Invalid(String),
+    /// Both sides stop replicating, and then the record goes.
+    Deleting,
+}
+
+impl Stage {
+    pub(crate) fn is_switching(&self) -> bool {
+        matches!(
+            self,
+            Stage::Comparing(_) | Stage::Closed(..) | Stage::Opening
+        )
+    }
+
+    /// Whether replication has ended for good.
+    pub(crate) fn is_over(&self) -> bool {
+        matches!(self, Stage::Completed | Stage::Invalid(_) | Stage::Deleting)
+    }
+}
+
+impl Deployment {
+    pub(crate) fn green_name(&self, blue: &str) -> String {
+        format!("{blue}{}", self.suffix)
+    }
+
+    /// Whether its agents still need both writers to run.
+    pub fn needs_writers(&self) -> bool {
+        !self.blue.is_unlinked || !self.green.is_unlinked
+    }
+}
+
+impl Record for Deployment {
+    const TABLE: &'static str = "rds/blue-green";
+    const VERSION: u32 = 1;
+
+    fn index_keys(&self) -> Vec<&str> {
+        vec![&self.blue.resource_id, &self.green.resource_id]
+    }
+}

@@ -1,0 +1,138 @@
+//! A deployment with both its sides, changed in one transaction.
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Stored, Txn, View};
+
+use super::{Deployment, Side, Stage};
+use crate::events::{ResourceOwner, cluster_event, instance_event};
+use crate::model::{Access, EventCategory};
+
+/// A side is none once it is deleted.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Pair {
+    pub(crate) stored: Stored<Deployment>,
+    pub(crate) blue: Option<Side>,
+    pub(crate) green: Option<Side>,
+}
+
+impl Pair {
+    pub(crate) fn read(view: &View, stored: Stored<Deployment>) -> Result<Pair, CatalogError> {
+        Ok(Pair {
+            blue: Side::find(view, &stored.record.blue.resource_id)?,
+            green: Side::find(view, &stored.record.green.resource_id)?,
+            stored,
+        })
+    }
+
+    pub(crate) fn stage(&self) -> &Stage {
+        &self.stored.record.stage
+    }
+
+    pub(crate) fn sides(&self) -> Option<(&Side, &Side)> {
+        self.blue.as_ref().zip(self.green.as_ref())
+    }
+
+    /// Enters a stage, and gives each side the access that it has there.
+    pub(crate) fn enter(&mut self, stage: Stage) {
+        use Access::{Closed, Open, ReadOnly};
+        let accesses = match stage {
+            Stage::Comparing(_) => Some([Open, Closed]),
+            Stage::Closed(..) => Some([Closed, Closed]),
+            // Until then, a write to the old side would still be replicated.
+            Stage::Completed if self.stored.record.green.is_unlinked || self.green.is_none() => {
+                Some([ReadOnly, Open])
+            }
+            Stage::Opening | Stage::Completed => Some([Closed, Open]),
+            Stage::Deleting => None,
+            _ => Some([Open, ReadOnly]),
+        };
+        for (side, access) in [&mut self.blue, &mut self.green]
+            .into_iter()
+            .zip(accesses.into_iter().flatten())
+        {
+            side.iter_mut().for_each(|side| side.set_access(access));
+        }
+        self.stored.record.stage = stage;
+    }
+
+    /// Ends a switchover before its point of no return.
+    pub(crate) fn cancel(&mut self, why: impl Into<String>) {
+        self.stored.record.canceled = Some(why.into());
+        self.enter(Stage::Following);
+    }
+
+    /// Why the names cannot move.
+    pub(crate) fn mismatch(&self, view: &View) -> Result<Option<String>, CatalogError> {
+        let Some((blue, green)) = self.sides() else {
+            return Ok(Some(String::from("One of the two sides was deleted.")));
+        };
+        if blue.has_other_followers(view)? || green.has_other_followers(view)? {
+            return Ok(Some(String::from(
+                "Cascading replicas, replica clusters and followers in other regions cannot be switched over.",
+            )));
+        }
+        let theirs = green.parts(view)?;
+        let lacking = blue
+            .parts(view)?
+            .into_iter()
+            .find(|name| !theirs.contains(&self.stored.record.green_name(name)));
+        Ok(lacking.map(|name| {
+            format!(
+                "{name} has no counterpart: add {} to the green side.",
+                self.stored.record.green_name(&name)
+            )
+        }))
+    }
+
+    /// Adds the changes from this state to `next`, on condition that none of the three records has changed.
+    pub(crate) fn write(
+        &self,
+        view: &View,
+        owner: &ResourceOwner,
+        mut txn: Txn,
+        next: &Pair,
+    ) -> Result<Txn, CatalogError> {
+        for (before, after) in [(&self.blue, &next.blue), (&self.green, &next.green)] {
+            if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
+                txn = before.write(view, txn, after)?;
+            }
+        }
+        let news = match (self.stage(), next.stage()) {
+            (before, after) if before == after => None,
+            (Stage::Subscribing, Stage::Following) => {
+                Some(String::from("The green side is available."))
+            }
+            (_, Stage::Following) => next
+                .stored
+                .record
+                .canceled
+                .as_ref()
+                .map(|why| format!("Switchover canceled. {why}")),
+            (_, Stage::Comparing(_)) => Some(String::from("Switchover started.")),
+            (_, Stage::Invalid(why)) => Some(format!("It cannot go on. {why}")),
+            _ => None,
+        };
+        Ok(news
+            .iter()
+            .fold(txn, |txn, news| self.tell(owner, txn, news))
+            .replace(&self.stored, &next.stored.record))
+    }
+
+    /// Adds an event under the name that applications use.
+    pub(super) fn tell(&self, owner: &ResourceOwner, txn: Txn, news: &str) -> Txn {
+        let Some(blue) = &self.blue else { return txn };
+        let event = if matches!(blue, Side::Instance(_)) {
+            instance_event
+        } else {
+            cluster_event
+        };
+        let (id, event) = event(
+            UnixMillis::now(),
+            owner,
+            blue.name(),
+            &format!("Blue/green deployment {}: {news}", self.stored.record.name),
+            EventCategory::Notification,
+        );
+        txn.put(&id, &event)
+    }
+}

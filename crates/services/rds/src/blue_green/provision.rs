@@ -1,0 +1,113 @@
+//! The changes that turn a read replica into the green side. The controllers of instances and clusters carry them out.
+
+use quorate_control::{Stored, Txn};
+
+use super::{Pair, Side, Target};
+use crate::clusters::model::{ClusterStatus, ClusterUpgrade, MemberName, MemberOrder};
+use crate::model::{Instance, MajorUpgrade, Order, Status};
+
+impl Side {
+    pub(crate) fn promote(&mut self) {
+        match self {
+            Side::Instance(it) => it.record.order = Some(Order::Promote),
+            Side::Cluster(it) => {
+                it.record
+                    .replicates
+                    .iter_mut()
+                    .for_each(|source| source.promoted = true);
+                it.record.status = ClusterStatus::Promoting;
+            }
+        }
+    }
+
+    pub(crate) fn upgrade(&mut self, target: Target) {
+        let version = Some(target.version.clone()).filter(|version| version != self.engine().1);
+        match self {
+            Side::Instance(Stored { record, .. }) => {
+                let pending = &mut record.pending;
+                // A class, even the same one, restarts the engine with its static parameters.
+                (pending.apply_now, pending.class, pending.engine_version) =
+                    (true, Some(target.class), version);
+                if target.is_major {
+                    (pending.parameter_group, pending.version_asked) =
+                        (Some(target.instance_group), target.version_asked);
+                } else {
+                    record.settings.parameter_group = target.instance_group;
+                }
+            }
+            Side::Cluster(Stored { record, .. }) => {
+                let group = target
+                    .cluster_group
+                    .unwrap_or_else(|| record.settings.parameter_group.clone());
+                record.pending.apply_now = version.is_some();
+                for member in record.members.values_mut() {
+                    member.class.clone_from(&target.class);
+                    if !target.is_major {
+                        (member.parameter_group, member.order, member.status) = (
+                            target.instance_group.clone(),
+                            Some(MemberOrder::Reboot),
+                            Status::Modifying,
+                        );
+                    }
+                }
+                if target.is_major {
+                    let major = MajorUpgrade::new(target.version, target.version_asked, group);
+                    record.pending.upgrade = Some(ClusterUpgrade {
+                        major,
+                        member_group: Some(target.instance_group),
+                        is_of_restore: false,
+                    });
+                } else {
+                    (
+                        record.settings.parameter_group,
+                        record.pending.minor_version,
+                    ) = (group, version);
+                }
+            }
+        }
+    }
+}
+
+impl Pair {
+    /// Gives the green side the blue one's standby, backups, replicas and readers. Returns the further records.
+    pub(super) fn complete_green(&mut self) -> Txn {
+        let (deployment, mut txn) = (&mut self.stored.record, Txn::new());
+        match (&self.blue, &mut self.green) {
+            (Some(Side::Instance(blue)), Some(Side::Instance(green))) => {
+                let settings = &mut green.record.settings;
+                (settings.multi_az, settings.backup_retention_days) = (
+                    blue.record.settings.multi_az,
+                    blue.record.settings.backup_retention_days,
+                );
+                for (name, mut replica) in std::mem::take(&mut deployment.later_replicas) {
+                    replica.source = Some(green.id.clone());
+                    (
+                        replica.settings.engine_version,
+                        replica.settings.version_asked,
+                    ) = (
+                        settings.engine_version.clone(),
+                        settings.version_asked.clone(),
+                    );
+                    txn = txn
+                        .insert(&name, &replica)
+                        .require_absent::<MemberName>(&name);
+                }
+            }
+            (_, Some(Side::Cluster(green))) => {
+                for (name, reader) in std::mem::take(&mut deployment.later_readers) {
+                    txn = txn
+                        .insert(
+                            &name,
+                            &MemberName {
+                                cluster: green.record.resource_id.clone(),
+                            },
+                        )
+                        .require_absent::<Instance>(&name);
+                    green.record.members.insert(name, reader);
+                }
+            }
+            _ => {}
+        }
+        txn
+    }
+}

@@ -1,0 +1,277 @@
+//! The blue or the green side: a DB instance or an Aurora cluster.
+
+use std::net::SocketAddr;
+
+use quorate_base::{Epoch, NodeId};
+use quorate_control::{CatalogError, Endpoint, Stored, Txn, View};
+
+use crate::clusters::model::{Cluster, ClusterParameterGroup, ClusterStatus};
+use crate::clusters::parameters::{member_parameters, merge_groups};
+use crate::clusters::records::{self, member_endpoint_id};
+use crate::model::{Access, Desired, Follower, Instance, ParameterGroup, PasswordVerifier, Status};
+use crate::parameters::WantedParameters;
+use crate::proxies::Interruption;
+
+#[derive(Debug, Clone, PartialEq)]
+#[allow(clippy::large_enum_variant, reason = "both are large")]
+pub(crate) enum Side {
+    Instance(Stored<Instance>),
+    Cluster(Stored<Cluster>),
+}
+
+/// An expression that reads the same for both kinds of record.
+macro_rules! either {
+    ($side:expr, $stored:ident => $value:expr) => {
+        match $side {
+            Side::Instance($stored) => $value,
+            Side::Cluster($stored) => $value,
+        }
+    };
+}
+
+/// A side's writer, while it serves.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Writer {
+    pub(crate) node: NodeId,
+    /// The resource id under which its node knows it.
+    pub(crate) member: String,
+    pub(crate) address: SocketAddr,
+    pub(crate) epoch: Epoch,
+}
+
+impl Side {
+    /// None once its deletion has begun.
+    pub(crate) fn find(view: &View, resource_id: &str) -> Result<Option<Side>, CatalogError> {
+        let instance = view
+            .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
+            .pop();
+        let cluster = view
+            .lookup(resource_id, |it: &Cluster| it.resource_id == resource_id)?
+            .pop();
+        Ok(instance
+            .map(Side::Instance)
+            .or(cluster.map(Side::Cluster))
+            .filter(|side| either!(side, it => it.record.desired != Desired::Deleted)))
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        either!(self, it => &it.id)
+    }
+
+    pub(crate) fn resource_id(&self) -> &str {
+        either!(self, it => &it.record.resource_id)
+    }
+
+    /// The kind in its ARN.
+    pub(crate) fn kind(&self) -> &'static str {
+        if matches!(self, Side::Instance(_)) {
+            "db"
+        } else {
+            "cluster"
+        }
+    }
+
+    /// The engine, its version, and the version that users see.
+    pub(crate) fn engine(&self) -> (&str, &str, &str) {
+        either!(self, it => (&it.record.settings.engine, &it.record.settings.engine_version, it.record.settings.version_told()))
+    }
+
+    pub(crate) fn master(&self) -> (&str, &PasswordVerifier) {
+        either!(self, it => (&it.record.settings.master_username, &it.record.settings.master_verifier))
+    }
+
+    pub(crate) fn set_master_password(&mut self, verifier: PasswordVerifier) {
+        either!(self, it => it.record.settings.master_verifier = verifier);
+    }
+
+    pub(crate) fn set_access(&mut self, access: Access) {
+        either!(self, it => it.record.access = access);
+    }
+
+    pub(crate) fn writer(&self) -> Option<Writer> {
+        match self {
+            Side::Instance(Stored { record, .. }) => {
+                let topology = Some(&record.topology)
+                    .filter(|it| it.is_serving() && record.desired == Desired::Running)?;
+                Some(Writer {
+                    node: topology.primary.clone()?,
+                    member: record.resource_id.clone(),
+                    address: topology.primary_member()?.address?,
+                    epoch: topology.epoch,
+                })
+            }
+            Side::Cluster(Stored { record, .. }) => {
+                let member = record.writer_member().filter(|_| record.writer_runs())?;
+                Some(Writer {
+                    node: member.node.clone()?,
+                    member: member.resource_id.clone(),
+                    address: member.address?,
+                    epoch: record.epoch,
+                })
+            }
+        }
+    }
+
+    pub(crate) fn is_replica(&self) -> bool {
+        match self {
+            Side::Instance(it) => it.record.source.is_some(),
+            Side::Cluster(it) => it.record.replicates.is_some(),
+        }
+    }
+
+    pub(crate) fn has_standby(&self) -> bool {
+        matches!(self, Side::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
+    }
+
+    /// Whether it is available, with no change due or under way.
+    pub(crate) fn is_settled(&self) -> bool {
+        match self {
+            Side::Instance(Stored { record, .. }) => {
+                record.status == Status::Available
+                    && record.order.is_none()
+                    && record.upgrade.is_none()
+                    && (record.pending.is_empty() || !record.pending.apply_now)
+            }
+            Side::Cluster(Stored { record, .. }) => {
+                matches!(
+                    record.status,
+                    ClusterStatus::Available | ClusterStatus::BackingUp
+                ) && record.upgrades.present.is_none()
+                    && (record.pending.is_empty() || !record.pending.apply_now)
+                    && record
+                        .members
+                        .values()
+                        .all(|it| it.status == Status::Available && it.order.is_none())
+            }
+        }
+    }
+
+    /// Whether it cannot start.
+    pub(crate) fn has_failed(&self) -> bool {
+        let is_failure = |status| matches!(status, Status::Failed | Status::IncompatibleParameters);
+        match self {
+            Side::Instance(it) => is_failure(it.record.status),
+            Side::Cluster(it) => {
+                it.record.status == ClusterStatus::IncompatibleRestore
+                    || it.record.members.values().any(|it| is_failure(it.status))
+            }
+        }
+    }
+
+    /// Whether it is settled, with its standby, its replicas and its planner's statistics.
+    pub(crate) fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
+        let is_ready = match self {
+            Side::Instance(Stored { record, .. }) => {
+                !record.was_upgraded && (record.topology.in_sync || !record.settings.multi_az)
+            }
+            Side::Cluster(it) => !it.record.upgrades.unfinished,
+        };
+        Ok(is_ready
+            && self.is_settled()
+            && self
+                .replicas(view)?
+                .iter()
+                .all(|it| it.record.status == Status::Available))
+    }
+
+    /// An instance's read replicas in this region.
+    pub(crate) fn replicas(&self, view: &View) -> Result<Vec<Stored<Instance>>, CatalogError> {
+        let Side::Instance(source) = self else {
+            return Ok(Vec::new());
+        };
+        view.lookup(&source.id, |it: &Instance| {
+            it.source.as_ref() == Some(&source.id)
+        })
+    }
+
+    /// The identifiers of its read replicas, or of its members.
+    pub(crate) fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
+        Ok(match self {
+            Side::Instance(_) => self.replicas(view)?.into_iter().map(|it| it.id).collect(),
+            Side::Cluster(it) => it.record.members.keys().cloned().collect(),
+        })
+    }
+
+    /// Whether something follows it that a switchover would leave behind.
+    pub(crate) fn has_other_followers(&self, view: &View) -> Result<bool, CatalogError> {
+        let replicas = self.replicas(view)?;
+        let is_own = |id: &str| {
+            id == self.resource_id() || replicas.iter().any(|it| it.record.resource_id == id)
+        };
+        Ok(
+            matches!(self, Side::Cluster(it) if it.record.global.is_some())
+                || view.find(|it: &Follower| is_own(&it.source))?.is_some()
+                || view
+                    .find(|it: &Cluster| it.followed().is_some_and(is_own))?
+                    .is_some()
+                || view
+                    .find(|it: &Instance| {
+                        replicas
+                            .iter()
+                            .any(|replica| it.source.as_ref() == Some(&replica.id))
+                    })?
+                    .is_some(),
+        )
+    }
+
+    /// Whether its running engines have the parameters and the master password of its record.
+    pub(crate) fn is_in_force(&self, view: &View) -> Result<bool, CatalogError> {
+        let group = |name: &str| {
+            view.read::<ParameterGroup>(name)
+                .map(|found| found.map(|it| it.record))
+        };
+        let mut is_in_force = self.writer().is_some()
+            && either!(self, it => it.record.credentials_applied == Some(self.master().1.fingerprint()));
+        match self {
+            Side::Instance(Stored { record, .. }) => {
+                is_in_force &=
+                    WantedParameters::of(record, group(&record.settings.parameter_group)?.as_ref())
+                        .is_ok_and(|it| it.digest() == record.parameters_applied.digest);
+            }
+            Side::Cluster(Stored { record, .. }) => {
+                let shared = view
+                    .read::<ClusterParameterGroup>(&record.settings.parameter_group)?
+                    .map(|it| it.record);
+                for member in record.members.values().filter(|it| record.runs(it)) {
+                    let merged =
+                        merge_groups(shared.as_ref(), group(&member.parameter_group)?.as_ref());
+                    is_in_force &= member_parameters(record, member, &merged)
+                        .is_ok_and(|it| it.digest == member.parameters_applied.digest);
+                }
+            }
+        }
+        Ok(is_in_force)
+    }
+
+    pub(crate) fn interruption(&self) -> Interruption {
+        match self {
+            Side::Instance(it) => Interruption::failover(&it.record),
+            Side::Cluster(it) => Interruption::of_members(&it.record, it.record.members.values()),
+        }
+    }
+
+    /// Replaces the record that was read with a changed one, with its endpoints.
+    pub(super) fn write(&self, view: &View, txn: Txn, changed: &Side) -> Result<Txn, CatalogError> {
+        Ok(match (self, changed) {
+            _ if self == changed => either!(self, it => txn.require(it)),
+            (Side::Cluster(before), Side::Cluster(after)) => {
+                records::change_in(txn, before, &after.record)
+            }
+            (Side::Instance(before), Side::Instance(Stored { record, .. })) => {
+                let endpoint = view.read::<Endpoint>(&member_endpoint_id(&before.id))?;
+                endpoint
+                    .into_iter()
+                    .fold(txn.replace(before, record), |txn, it| {
+                        txn.put(
+                            &it.id,
+                            &Endpoint {
+                                targets: Vec::from_iter(record.target()),
+                                ..it.record
+                            },
+                        )
+                    })
+            }
+            _ => unreachable!("a side keeps its kind"),
+        })
+    }
+}

@@ -1,0 +1,41 @@
+//! The restriction of clients on the sides of a blue/green deployment.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::catalogue::Program;
+
+/// It is part of an engine's parameters, so it holds through restarts and failovers.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Access {
+    /// No restriction.
+    #[default]
+    Open,
+    /// Clients read. A session of PostgreSQL can override that, as at AWS.
+    ReadOnly,
+    /// Endpoints have no targets, and the engine lets no client write.
+    Closed,
+}
+
+impl Access {
+    /// Whether there is no restriction.
+    pub fn is_open(&self) -> bool {
+        *self == Access::Open
+    }
+
+    /// Adds the restriction to an engine's settings.
+    pub(crate) fn restrict(self, program: Program, settings: &mut BTreeMap<String, String>) {
+        let traits = program.traits();
+        let closed = traits
+            .closed_settings
+            .iter()
+            .filter(|_| self == Access::Closed);
+        let read_only = traits.read_only_settings.iter().filter(|_| !self.is_open());
+        settings.extend(
+            read_only
+                .chain(closed)
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
+        );
+    }
+}
