@@ -72,6 +72,8 @@ pub(crate) fn spawn_controllers(
     tasks.spawn(run_controller(replica.clone(), quorate_kms::KeyController));
     let deployments = quorate_rds::blue_green::DeploymentController::new(owner.clone());
     tasks.spawn(run_controller(replica.clone(), deployments));
+    let globals = quorate_rds::global::GlobalController::new(owner.clone());
+    tasks.spawn(run_controller(replica.clone(), globals));
     let locks = quorate_rds::controller::KeyLockController(owner.clone());
     tasks.spawn(run_controller(replica.clone(), locks));
     tasks.spawn(forget_old_events::<quorate_rds::model::Event>(

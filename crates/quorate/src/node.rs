@@ -384,6 +384,7 @@ fn decide(
         archive: archive.clone(),
         owner: owner.clone(),
         scratch: parts.folder.join("arriving"),
+        endpoint_address: config.endpoint_address,
         move_cluster_manifest: quorate_aurora::agent::move_manifest,
     };
     async move {

@@ -19,7 +19,7 @@ const ORDER: &[(&str, &str)] = &[
     ("iam", "error model managed account session directory short_way gate api"),
     ("kms", "access key names lock needs ciphertext controller api"),
     ("proxies", "site accounts routes host health metrics running region"),
-    ("rds", "catalogue model events logs packs effective withheld parameters decide clusters proxies blue_green secrets regions controller agent recovery api"),
+    ("rds", "catalogue model events logs packs effective withheld parameters decide clusters proxies blue_green global secrets regions controller agent recovery api"),
     ("secrets", "schedule managed databases api controller"),
 ];
 

@@ -57,6 +57,9 @@ pub trait Cutover: Send + Sync {
     /// How much log lies in `position` and not in `other`, with its unit; none if there is none.
     fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError>;
 
+    /// Makes the demotion of a writer quick.
+    async fn prepare_demotion(&self) -> Result<(), EngineError>;
+
     /// Sentences about everything that logical replication from this server would miss.
     async fn obstacles(&self, master_user: &str) -> Result<Vec<String>, EngineError>;
 

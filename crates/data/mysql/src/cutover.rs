@@ -50,6 +50,11 @@ impl Cutover for RunningMysql {
         })
     }
 
+    async fn prepare_demotion(&self) -> Result<(), EngineError> {
+        // It is demoted without a restart.
+        Ok(())
+    }
+
     fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
         let [own, other] = [position, other].map(|it| parse_transactions(self.flavour(), &it.0));
         Ok((!other.covers(&own)).then(|| format!("{} transactions", own.count_beyond(&other))))

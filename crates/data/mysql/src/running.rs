@@ -273,6 +273,25 @@ impl RunningMysql {
         self.take(&held, EVENT_SCHEDULER).await
     }
 
+    /// Undoes `lead`. The server must restart before it follows, or it would not log what it applies.
+    ///
+    /// # Errors
+    /// [`EngineError::Mysql`], [`EngineError::Timeout`].
+    pub async fn demote(&self) -> Result<(), EngineError> {
+        let mut held = self.config.lock().await;
+        let doing = "stop taking writes";
+        self.applying().lock().await.take();
+        self.run(doing, "SET GLOBAL event_scheduler = OFF").await?;
+        // Their locks would hold up `read_only`, which is set once all commits have ended.
+        self.end_clients(doing).await?;
+        self.ask_apart(doing, &[crate::writes::WAIT, "SET GLOBAL read_only = 1"])
+            .await?;
+        if let MysqlRole::Writer { replicates, .. } = &mut held.role {
+            *replicates = true;
+        }
+        self.set_limit("follows", true).await
+    }
+
     /// Lets users pause this follower with `mysql.rds_stop_replication`.
     ///
     /// # Errors

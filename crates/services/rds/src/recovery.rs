@@ -12,6 +12,7 @@ use quorate_control::{
 };
 
 use crate::catalogue::major_of;
+use crate::clusters::model::Cluster;
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::member_endpoint_id;
 use crate::decide::backup::{automated_of, bases_of, choose_restore, restorable_to};
@@ -141,6 +142,16 @@ impl Recoverable for Instances {
             record.drop_checksums(&id);
             record.trial.take_if(|trial| trial.restore.is_some());
             catalog.put(&id, &record);
+        }
+        // For the same reason as below, a cluster that went back in time leaves its global cluster.
+        for stored in catalog
+            .list::<Cluster>()?
+            .iter()
+            .filter(|it| it.record.global.is_some())
+        {
+            let mut cluster = stored.record.clone();
+            crate::global::leave(&mut cluster);
+            catalog.apply(crate::clusters::records::change(stored, &cluster));
         }
         // A replica in another region may have more than its source has now, and must not be made afresh from it.
         catalog.discard_if(|_: &Follower| true)

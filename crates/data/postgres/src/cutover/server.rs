@@ -25,6 +25,10 @@ impl Cutover for RunningPostgres {
         Ok(Position(texts(&*self.admin().await?, sql).await?.concat()))
     }
 
+    async fn prepare_demotion(&self) -> Result<(), EngineError> {
+        self.checkpoint().await
+    }
+
     fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
         let bytes = parse(position)?.bytes_since(parse(other)?);
         Ok((bytes > 0).then(|| format!("{bytes} bytes of WAL")))

@@ -56,6 +56,8 @@ pub(super) struct Member {
     pub(super) relay: Option<Relay>,
     /// The replication slot of a writer that follows a DB instance.
     pub(super) source_slot: Option<String>,
+    /// Whether it has run, or has asked the other regions of its global cluster, since this node started.
+    pub(super) knows_global_role: bool,
     /// The engine ended by itself since the mount was made.
     pub(super) crashed: bool,
     /// The last epoch at which mount or engine ended for good.
@@ -123,6 +125,7 @@ impl Member {
             succession: Succession::default(),
             relay: None,
             source_slot: None,
+            knows_global_role: false,
             crashed: false,
             gave_up,
             bootstrapped: false,
@@ -272,6 +275,7 @@ impl Member {
             .base
             .note_cluster_server(&self.resource_id, Some(engine.server.sql.clone()));
         self.engine = Some(engine);
+        self.knows_global_role = true;
         self.silent_since = None;
     }
 

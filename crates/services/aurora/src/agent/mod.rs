@@ -5,6 +5,7 @@
 mod backup;
 mod checkpoints;
 mod crash;
+mod demotion;
 mod driver;
 mod engine;
 mod failing;

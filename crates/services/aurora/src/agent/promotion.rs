@@ -19,7 +19,10 @@ impl Member {
             .engine
             .as_ref()
             .is_some_and(|engine| engine.version.is_of_series(recorded));
-        self.follows_volume() && self.is_current && is_of_version
+        self.follows_volume()
+            && self.is_current
+            && is_of_version
+            && look.cluster().replicates.is_none()
     }
 
     pub(super) async fn seal(&mut self, look: &Look) -> Result<(), StepError> {

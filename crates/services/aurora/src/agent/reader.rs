@@ -101,7 +101,9 @@ impl Member {
             return self.watch_stream(look).await;
         }
         self.silent_since = None;
-        self.keep_moving(look, &server, writer)?;
+        if look.cluster().replicates.is_none() {
+            self.keep_moving(look, &server, writer)?;
+        }
         self.keep_reading(look, &server).await
     }
 

@@ -27,6 +27,12 @@ impl Member {
     /// Whether its engine has a role that it can leave only by a restart.
     pub(super) fn restarts_for_role(&self, look: &Look) -> bool {
         let cluster = look.cluster();
+        if cluster.followed().is_some() {
+            // Readers share files only with a writer that has ended its recovery.
+            let is_of_primary = self.follows_volume()
+                || self.engine.as_ref().is_some_and(|engine| engine.is_demoted);
+            return is_of_primary && cluster.demotion().is_none();
+        }
         self.is_promoted(look) && cluster.access.is_open() && cluster.global.is_none()
     }
 
@@ -40,6 +46,7 @@ impl Member {
         self.relay = None;
         if let Some(engine) = &mut self.engine {
             engine.part = Part::Writes;
+            engine.is_demoted = false;
             // The next round then gives it a writer's configuration.
             engine.members.clear();
         }
@@ -85,6 +92,10 @@ impl Member {
         look: &Look,
         resource_id: &str,
     ) -> Result<Option<SocketAddr>, StepError> {
+        if look.cluster().demotion().is_some() {
+            self.relay = None;
+            return Ok(None);
+        }
         let (host, replica) = (&self.host.base, &look.cluster().resource_id);
         if let Some(far) = host.catalog.view().read::<ClusterFollowing>(replica)? {
             let ClusterFollowing {

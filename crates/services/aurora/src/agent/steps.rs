@@ -57,6 +57,7 @@ impl Member {
             }
             MemberStep::MountReader => return self.mount_reader(look).await,
             MemberStep::Initialize => return self.initialize(look).await,
+            MemberStep::StartWriter if self.asks_other_regions(look).await? => {}
             MemberStep::StartWriter => self.start_writer(look).await?,
             MemberStep::StartReader => self.start_reader(look).await?,
             MemberStep::Restart => self.restart(look).await?,
@@ -312,7 +313,7 @@ impl Member {
         }
     }
 
-    async fn restart(&mut self, look: &Look) -> Result<(), StepError> {
+    pub(super) async fn restart(&mut self, look: &Look) -> Result<(), StepError> {
         tracing::info!(member = %look.name(), "restarting as requested");
         look.change(&self.host, records::member_builds).await?;
         self.end_for_restart().await;

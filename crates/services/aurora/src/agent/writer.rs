@@ -93,7 +93,7 @@ impl Member {
         .await
     }
 
-    fn takes_writes(&self) -> bool {
+    pub(super) fn takes_writes(&self) -> bool {
         self.engine
             .as_ref()
             .is_some_and(|engine| engine.part == Part::Writes)
@@ -109,6 +109,9 @@ impl Member {
                 .promote_replica(look, &server)
                 .await
                 .map(|()| Progress::Done);
+        }
+        if self.keep_demotion(look, &server).await? {
+            return Ok(Progress::Done);
         }
         let is_promoting = look
             .cluster()

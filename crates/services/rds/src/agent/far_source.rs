@@ -25,7 +25,10 @@ impl AgentHost {
         replica: &str,
         (region, epoch, program): (&RegionName, Epoch, Program),
     ) -> Result<SocketAddr, EngineError> {
-        if let Some(relay) = kept.as_ref().filter(|relay| relay.epoch == epoch) {
+        if let Some(relay) = kept
+            .as_ref()
+            .filter(|relay| relay.epoch == epoch && relay.region == *region)
+        {
             return Ok(relay.address);
         }
         let neighbour = Neighbour::new(&self.links, region);

@@ -1,11 +1,12 @@
 //! The one table from action names to handlers.
 
 use super::blue_green;
+use super::global;
 use crate::api::attachments::{self, Owner};
 use crate::api::clusters::snapshot::{
     self as cluster_snapshot, describe_attributes, modify_attribute,
 };
-use crate::api::clusters::{cluster, endpoint, member, multi_az, restore, unavailable};
+use crate::api::clusters::{cluster, endpoint, member, multi_az, restore};
 use crate::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
 use crate::api::{
     Context, RdsError, Reply, Result, backup, backup_replication, certificate, engines, event,
@@ -42,7 +43,6 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
         "StartActivityStream" => attachments::start_stream(context).await,
         "StopActivityStream" => attachments::stop_stream(context).await,
-        action if action.contains("BlueGreen") => on_deployment(action, context).await,
         action if action.contains("DBProx") => on_proxy(action, context).await,
         action if action.contains("Cluster") => on_cluster(action, context).await,
 
@@ -102,7 +102,7 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         }
         "DeleteEventSubscription" => event_subscription::delete(context).await,
 
-        unknown => Err(not_offered(unknown)),
+        other => on_deployment(other, context).await,
     }
 }
 
@@ -113,6 +113,9 @@ async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
     }
     AURORA_CLUSTERS.check(&context.request)?;
     match action {
+        "CreateDBCluster" if context.params.text("GlobalClusterIdentifier").is_some() => {
+            global::create_member(context).await
+        }
         "CreateDBCluster" => cluster::create(context).await,
         "DescribeDBClusters" => cluster::describe(context).await,
         "ModifyDBCluster" => cluster::modify(context).await,
@@ -140,7 +143,12 @@ async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
         "ModifyDBClusterEndpoint" => endpoint::modify(context).await,
         "DeleteDBClusterEndpoint" => endpoint::delete(context).await,
 
-        "DescribeGlobalClusters" => unavailable::describe_global_clusters(context),
+        "CreateGlobalCluster" => global::create(context).await,
+        "DescribeGlobalClusters" => global::describe(context).await,
+        "ModifyGlobalCluster" => global::modify(context).await,
+        "DeleteGlobalCluster" => global::delete(context).await,
+        "RemoveFromGlobalCluster" => global::remove(context).await,
+        "SwitchoverGlobalCluster" | "FailoverGlobalCluster" => global::switch(context).await,
 
         "CreateDBClusterSnapshot" => cluster_snapshot::create(context).await,
         "DescribeDBClusterSnapshots" => cluster_snapshot::describe(context).await,

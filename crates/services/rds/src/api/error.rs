@@ -58,6 +58,8 @@ error_table! {
         ClusterEndpointAlreadyExists(name: String) => bad("DBClusterEndpointAlreadyExistsFault"), "DB Cluster Endpoint {name} already exists";
         ClusterEndpointQuotaExceeded(why: String) => (StatusCode::FORBIDDEN, "DBClusterEndpointQuotaExceededFault"), "{why}";
         GlobalClusterNotFound(name: String) => absent("GlobalClusterNotFoundFault"), "Global cluster {name} not found";
+        GlobalClusterAlreadyExists(name: String) => bad("GlobalClusterAlreadyExistsFault"), "Global cluster {name} already exists";
+        InvalidGlobalClusterState(why: String) => bad("InvalidGlobalClusterStateFault"), "{why}";
         SnapshotNotFound(name: String) => absent("DBSnapshotNotFound"), "DBSnapshot not found: {name}";
         ResourceNotFound(name: String) => absent("ResourceNotFoundFault"), "The specified resource {name} has no pending maintenance action.";
         NoAuroraCluster(arn: String) => absent("ResourceNotFoundFault"), "{arn} is no Aurora DB cluster of this region.";

@@ -17,6 +17,7 @@ mod event;
 mod event_subscription;
 pub(crate) mod far;
 pub(crate) mod filter;
+mod global;
 mod http_endpoint;
 pub(crate) mod identifier;
 pub(crate) mod instance;

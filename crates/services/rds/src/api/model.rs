@@ -66,6 +66,8 @@ quorate_wire::operations! {
     CreateDBSnapshot: Change [DBInstanceIdentifier DBSnapshotIdentifier Tags] [];
     CreateDBSubnetGroup: Change [DBSubnetGroupDescription DBSubnetGroupName SubnetIds Tags] [];
     CreateEventSubscription: Change [Enabled EventCategories SnsTopicArn SourceIds SourceType SubscriptionName Tags] [];
+    CreateGlobalCluster: Change [DatabaseName DeletionProtection Engine EngineLifecycleSupport EngineVersion
+        GlobalClusterIdentifier SourceDBClusterIdentifier StorageEncrypted Tags] [];
     CreateOptionGroup: Change [EngineName MajorEngineVersion OptionGroupDescription OptionGroupName Tags] [];
     DeleteBlueGreenDeployment: Change [BlueGreenDeploymentIdentifier DeleteTarget] [];
     DeleteDBCluster: Change [DBClusterIdentifier DeleteAutomatedBackups DeleteDBInstances FinalDBSnapshotIdentifier
@@ -82,11 +84,13 @@ quorate_wire::operations! {
     DeleteDBSnapshot: Change [DBSnapshotIdentifier] [];
     DeleteDBSubnetGroup: Change [DBSubnetGroupName] [];
     DeleteEventSubscription: Change [SubscriptionName] [];
+    DeleteGlobalCluster: Change [GlobalClusterIdentifier] [];
     DeleteOptionGroup: Change [OptionGroupName] [];
     DeregisterDBProxyTargets: Change [DBClusterIdentifiers DBInstanceIdentifiers DBProxyName TargetGroupName] [];
     DisableHttpEndpoint: Change [ResourceArn] [];
     EnableHttpEndpoint: Change [ResourceArn] [];
     FailoverDBCluster: Change [DBClusterIdentifier TargetDBInstanceIdentifier] [];
+    FailoverGlobalCluster: Change [AllowDataLoss GlobalClusterIdentifier Switchover TargetDbClusterIdentifier] [];
     ModifyDBCluster: Change [AllocatedStorage AllowEngineModeChange AllowMajorVersionUpgrade ApplyImmediately
         AutoMinorVersionUpgrade AwsBackupRecoveryPointArn BacktrackWindow BackupRetentionPeriod CACertificateIdentifier
         CloudwatchLogsExportConfiguration CopyTagsToSnapshot DBClusterGroupUpgradeWave DBClusterIdentifier
@@ -124,12 +128,15 @@ quorate_wire::operations! {
     ModifyDBSnapshotAttribute: Change [AttributeName DBSnapshotIdentifier ValuesToAdd ValuesToRemove] [];
     ModifyDBSubnetGroup: Change [DBSubnetGroupDescription DBSubnetGroupName SubnetIds] [];
     ModifyEventSubscription: Change [Enabled EventCategories SnsTopicArn SourceType SubscriptionName] [];
+    ModifyGlobalCluster: Change [AllowMajorVersionUpgrade DeletionProtection EngineVersion GlobalClusterIdentifier
+        NewGlobalClusterIdentifier] [];
     ModifyOptionGroup: Change [ApplyImmediately OptionGroupName OptionsToRemove] [OptionsToInclude];
     PromoteReadReplica: Change [BackupRetentionPeriod DBInstanceIdentifier PreferredBackupWindow TagSpecifications] [];
     PromoteReadReplicaDBCluster: Change [DBClusterIdentifier] [];
     RebootDBCluster: Change [DBClusterIdentifier] [];
     RebootDBInstance: Change [DBInstanceIdentifier ForceFailover] [];
     RegisterDBProxyTargets: Change [DBClusterIdentifiers DBInstanceIdentifiers DBProxyName TargetGroupName] [];
+    RemoveFromGlobalCluster: Change [DbClusterIdentifier GlobalClusterIdentifier] [];
     RemoveRoleFromDBCluster: Change [DBClusterIdentifier FeatureName RoleArn] [];
     RemoveRoleFromDBInstance: Change [DBInstanceIdentifier FeatureName RoleArn] [];
     RemoveSourceIdentifierFromSubscription: Change [SourceIdentifier SubscriptionName] [];
@@ -184,6 +191,7 @@ quorate_wire::operations! {
     StopDBInstance: Change [DBInstanceIdentifier DBSnapshotIdentifier DetachFromDBCapacityReservation] [];
     StopDBInstanceAutomatedBackupsReplication: Change [SourceDBInstanceArn] [];
     SwitchoverBlueGreenDeployment: Change [BlueGreenDeploymentIdentifier SwitchoverTimeout] [];
+    SwitchoverGlobalCluster: Change [GlobalClusterIdentifier TargetDbClusterIdentifier] [];
     DescribeBlueGreenDeployments: Read [BlueGreenDeploymentIdentifier Filters Marker MaxRecords] [];
     DescribeCertificates: Read [CertificateIdentifier Filters Marker MaxRecords] [];
     DescribeDBClusterEndpoints: Read [DBClusterEndpointIdentifier DBClusterIdentifier Filters Marker MaxRecords] [];
@@ -227,7 +235,7 @@ quorate_wire::operations! {
 }
 
 quorate_wire::member_names! {
-    AdditionalStorageVolumes AllocatedStorage AllowEngineModeChange AllowMajorVersionUpgrade ApplyAction
+    AdditionalStorageVolumes AllocatedStorage AllowDataLoss AllowEngineModeChange AllowMajorVersionUpgrade ApplyAction
         ApplyImmediately AssociatedRoles AttributeName Auth AutoMinorVersionUpgrade AutomationMode AvailabilityZone
         AvailabilityZoneGroup AvailabilityZones AwsBackupRecoveryPointArn BacktrackWindow BackupRetentionPeriod
         BackupTarget BlueGreenDeploymentIdentifier BlueGreenDeploymentName CACertificateIdentifier CertificateIdentifier
@@ -238,36 +246,37 @@ quorate_wire::member_names! {
         DBInstanceAutomatedBackupsArn DBInstanceClass DBInstanceIdentifier DBInstanceIdentifiers
         DBInstanceParameterGroupName DBName DBParameterGroupFamily DBParameterGroupName DBPortNumber DBProxyEndpointName
         DBProxyName DBSecurityGroups DBSnapshotIdentifier DBSubnetGroupDescription DBSubnetGroupName DBSystemId
-        DataGroupRestoreConfigurations DatabaseInsightsMode DatabaseName DbClusterResourceId DbiResourceId DebugLogging
-        DedicatedLogVolume DefaultAuthScheme DefaultOnly DeleteAutomatedBackups DeleteDBInstances DeleteTarget
-        DeletionProtection Description DetachFromDBCapacityReservation DisableDomain Domain DomainAuthSecretArn
-        DomainDnsIps DomainFqdn DomainIAMRoleName DomainOu Duration EnableCloudwatchLogsExports EnableCustomerOwnedIp
-        EnableGlobalWriteForwarding EnableHttpEndpoint EnableIAMDatabaseAuthentication EnableInternetAccessGateway
-        EnableLimitlessDatabase EnableLocalWriteForwarding EnablePerformanceInsights EnableVPCNetworking Enabled EndTime
-        EndpointNetworkType EndpointType Engine EngineFamily EngineLifecycleSupport EngineMode EngineName
-        EngineNativeAuditFieldsIncluded EngineVersion EventCategories ExcludedMembers FeatureName FileLastWritten
-        FileSize FilenameContains Filters FinalDBSnapshotIdentifier ForceFailover GlobalClusterIdentifier
-        IdleClientTimeout IncludeAll IncludePublic IncludeShared Iops KmsKeyId LicenseModel ListSupportedCharacterSets
-        ListSupportedTimezones LogFileName MajorEngineVersion ManageMasterUserPassword Marker
-        MasterUserAuthenticationType MasterUserPassword MasterUserSecretKmsKeyId MasterUsername MaxAllocatedStorage
-        MaxRecords Mode MonitoringInterval MonitoringRoleArn MultiAZ MultiTenant NcharCharacterSetName NetworkType
-        NewDBClusterIdentifier NewDBInstanceIdentifier NewDBProxyEndpointName NewDBProxyName NewName NumberOfLines
-        OptInType OptionGroupDescription OptionGroupName OptionsToInclude OptionsToRemove Parameters
-        PerformanceInsightsKMSKeyId PerformanceInsightsRetentionPeriod Port PreSignedUrl PreferredBackupWindow
-        PreferredMaintenanceWindow ProcessorFeatures PromotionTier PubliclyAccessible RdsCustomClusterConfiguration
-        ReplicaMode ReplicationSourceIdentifier RequireTLS ResetAllParameters ResourceArn ResourceIdentifier
-        ResourceName RestoreTime RestoreToTime RestoreType ResumeFullAutomationModeMinutes RoleArn
-        RotateMasterUserPassword ScalingConfiguration SecurityGroups ServerlessV2ScalingConfiguration SkipFinalSnapshot
-        SnapshotAvailabilityZone SnapshotIdentifier SnapshotTarget SnapshotType SnsTopicArn Source
-        SourceDBClusterIdentifier SourceDBClusterParameterGroupIdentifier SourceDBClusterSnapshotIdentifier
-        SourceDBInstanceArn SourceDBInstanceAutomatedBackupsArn SourceDBInstanceIdentifier
-        SourceDBParameterGroupIdentifier SourceDBSnapshotIdentifier SourceDbClusterResourceId SourceDbiResourceId
-        SourceIdentifier SourceIds SourceType StartTime StaticMembers StorageEncrypted StorageThroughput StorageType
-        SubnetIds SubscriptionName SwitchoverTimeout TagKeys TagSpecifications Tags TargetAllocatedStorage
-        TargetConnectionNetworkType TargetCustomAvailabilityZone TargetDBClusterParameterGroupDescription
-        TargetDBClusterParameterGroupIdentifier TargetDBClusterParameterGroupName TargetDBClusterSnapshotIdentifier
-        TargetDBInstanceClass TargetDBInstanceIdentifier TargetDBParameterGroupDescription
-        TargetDBParameterGroupIdentifier TargetDBParameterGroupName TargetDBSnapshotIdentifier TargetEngineVersion
+        DataGroupRestoreConfigurations DatabaseInsightsMode DatabaseName DbClusterIdentifier DbClusterResourceId
+        DbiResourceId DebugLogging DedicatedLogVolume DefaultAuthScheme DefaultOnly DeleteAutomatedBackups
+        DeleteDBInstances DeleteTarget DeletionProtection Description DetachFromDBCapacityReservation DisableDomain
+        Domain DomainAuthSecretArn DomainDnsIps DomainFqdn DomainIAMRoleName DomainOu Duration
+        EnableCloudwatchLogsExports EnableCustomerOwnedIp EnableGlobalWriteForwarding EnableHttpEndpoint
+        EnableIAMDatabaseAuthentication EnableInternetAccessGateway EnableLimitlessDatabase EnableLocalWriteForwarding
+        EnablePerformanceInsights EnableVPCNetworking Enabled EndTime EndpointNetworkType EndpointType Engine
+        EngineFamily EngineLifecycleSupport EngineMode EngineName EngineNativeAuditFieldsIncluded EngineVersion
+        EventCategories ExcludedMembers FeatureName FileLastWritten FileSize FilenameContains Filters
+        FinalDBSnapshotIdentifier ForceFailover GlobalClusterIdentifier IdleClientTimeout IncludeAll IncludePublic
+        IncludeShared Iops KmsKeyId LicenseModel ListSupportedCharacterSets ListSupportedTimezones LogFileName
+        MajorEngineVersion ManageMasterUserPassword Marker MasterUserAuthenticationType MasterUserPassword
+        MasterUserSecretKmsKeyId MasterUsername MaxAllocatedStorage MaxRecords Mode MonitoringInterval MonitoringRoleArn
+        MultiAZ MultiTenant NcharCharacterSetName NetworkType NewDBClusterIdentifier NewDBInstanceIdentifier
+        NewDBProxyEndpointName NewDBProxyName NewGlobalClusterIdentifier NewName NumberOfLines OptInType
+        OptionGroupDescription OptionGroupName OptionsToInclude OptionsToRemove Parameters PerformanceInsightsKMSKeyId
+        PerformanceInsightsRetentionPeriod Port PreSignedUrl PreferredBackupWindow PreferredMaintenanceWindow
+        ProcessorFeatures PromotionTier PubliclyAccessible RdsCustomClusterConfiguration ReplicaMode
+        ReplicationSourceIdentifier RequireTLS ResetAllParameters ResourceArn ResourceIdentifier ResourceName
+        RestoreTime RestoreToTime RestoreType ResumeFullAutomationModeMinutes RoleArn RotateMasterUserPassword
+        ScalingConfiguration SecurityGroups ServerlessV2ScalingConfiguration SkipFinalSnapshot SnapshotAvailabilityZone
+        SnapshotIdentifier SnapshotTarget SnapshotType SnsTopicArn Source SourceDBClusterIdentifier
+        SourceDBClusterParameterGroupIdentifier SourceDBClusterSnapshotIdentifier SourceDBInstanceArn
+        SourceDBInstanceAutomatedBackupsArn SourceDBInstanceIdentifier SourceDBParameterGroupIdentifier
+        SourceDBSnapshotIdentifier SourceDbClusterResourceId SourceDbiResourceId SourceIdentifier SourceIds SourceType
+        StartTime StaticMembers StorageEncrypted StorageThroughput StorageType SubnetIds SubscriptionName Switchover
+        SwitchoverTimeout TagKeys TagSpecifications Tags TargetAllocatedStorage TargetConnectionNetworkType
+        TargetCustomAvailabilityZone TargetDBClusterParameterGroupDescription TargetDBClusterParameterGroupIdentifier
+        TargetDBClusterParameterGroupName TargetDBClusterSnapshotIdentifier TargetDBInstanceClass
+        TargetDBInstanceIdentifier TargetDBParameterGroupDescription TargetDBParameterGroupIdentifier
+        TargetDBParameterGroupName TargetDBSnapshotIdentifier TargetDbClusterIdentifier TargetEngineVersion
         TargetGroupName TargetIops TargetResourceConfigurations TargetRole TargetStorageThroughput TargetStorageType
         TdeCredentialArn TdeCredentialPassword Timezone UpgradeStorageConfig UpgradeTargetStorageConfig
         UseDefaultProcessorFeatures UseLatestRestorableTime ValuesToAdd ValuesToRemove Vpc VpcSecurityGroupIds

@@ -10,6 +10,7 @@ use crate::api::{Context, RdsError, Reply, Result, invalid};
 use crate::blue_green::Deployment;
 use crate::clusters::model::{Cluster, ClusterParameterGroup, ClusterSnapshot};
 use crate::clusters::records;
+use crate::global::GlobalCluster;
 use crate::model::{
     EventSubscription, Instance, OptionGroup, ParameterGroup, Snapshot, SubnetGroup, Tag,
     id_of_cluster,
@@ -53,11 +54,14 @@ pub(crate) async fn of_resource(context: &Context<'_>, kind: &str, id: &str) -> 
 }
 
 /// A change of tags; none for a request that only reads them.
-type Edit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
+pub(super) type Edit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
 
 /// The tags of the resource that the request names, after the edit.
 async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Result<Tags> {
     let name = context.params.required("ResourceName")?;
+    if let Some(global) = name.strip_prefix(&GlobalCluster::arn(context.account, "")) {
+        return super::global::edit_tags(context, global, edit).await;
+    }
     let is_ours = |arn: &Arn| {
         arn.service == "rds" && arn.region == context.region.name && arn.account == *context.account
     };

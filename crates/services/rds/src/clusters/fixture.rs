@@ -130,6 +130,7 @@ pub fn cluster(members: u16) -> Cluster {
         key_lock: None,
         access: Access::Open,
         global: None,
+        first_resource_id: None,
         members,
     }
 }

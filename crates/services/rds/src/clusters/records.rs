@@ -326,10 +326,11 @@ mod transfer;
 
 pub use backup::{ArchivedFile, archiver_attempt, log_archived, log_begun, log_ended, log_idle};
 pub use endpoints::{
-    custom_endpoint_id, endpoints, member_endpoint_id, move_endpoint, protocol_of,
-    reader_endpoint_id, writer_endpoint_id,
+    custom_endpoint_id, endpoints, global_endpoint_id, member_endpoint_id, move_endpoint,
+    protocol_of, reader_endpoint_id, writer_endpoint_id,
 };
 pub use pause::{member_falls_asleep, member_sleeps, resumed, resumed_for_endpoint};
+pub(crate) use transfer::without_seed;
 pub use transfer::{
     attempt_failed, attempt_progress, restore_attempt, restored, snapshot_attempt, snapshot_taken,
 };

@@ -77,6 +77,7 @@ impl Envoy {
             return self.leave(&following.record.region, following).await;
         };
         let visit = Visit {
+            global: None,
             id: following.id.clone(),
             follower: Follower {
                 region: self.owner.region.clone(),

@@ -12,7 +12,10 @@ use crate::clusters::model::{
 };
 use crate::clusters::records;
 use crate::events::cluster_event;
+use crate::global::{rebuilt, replace_volume};
 use crate::model::{Contact, Desired, EventCategory, Follower, SnapshotStatus};
+
+const NO_PRIMARY: &str = "the global cluster has no primary there";
 
 pub(super) fn cluster_of(
     view: &View,
@@ -22,23 +25,6 @@ pub(super) fn cluster_of(
     Ok(clusters.find(|Stored { record, .. }| {
         record.resource_id == resource_id && record.desired != Desired::Deleted
     }))
-}
-
-/// Deletes the snapshot that a replica cluster began with.
-pub(super) fn without_seed(view: &View, replica: &str) -> Result<Txn, CatalogError> {
-    let status = SnapshotStatus::Deleting;
-    Ok(
-        match view.read::<ClusterSnapshot>(&ClusterFollowing::seed(replica))? {
-            Some(seed) if seed.record.status != status => Txn::new().replace(
-                &seed,
-                &ClusterSnapshot {
-                    status,
-                    ..seed.record.clone()
-                },
-            ),
-            _ => Txn::new(),
-        },
-    )
 }
 
 fn fail(replica: &mut Cluster, why: &str) {
@@ -52,18 +38,28 @@ impl Envoy {
         let Some(following) = view.read::<ClusterFollowing>(id)? else {
             return Ok(());
         };
+        let is_rebuilt = |it: &Cluster| {
+            it.global
+                .as_ref()
+                .and_then(|own| own.rebuild.as_ref())
+                .is_some_and(|rebuild| rebuild.resource_id == id)
+        };
+        if let Some(secondary) = view.find(is_rebuilt)? {
+            return self.rebuild_cluster(&following, &secondary).await;
+        }
         let region = &following.record.region;
         let replica = cluster_of(view, id)?.filter(|replica| replica.record.replicates.is_some());
         if replica
             .as_ref()
             .is_none_or(|replica| replica.record.restore.is_none())
         {
-            self.commit(without_seed(view, id)?).await?;
+            self.commit(records::without_seed(view, Txn::new(), id)?)
+                .await?;
         }
         let Some(replica) = replica else {
             return self.leave(region, &following).await;
         };
-        if following.record.contact == Contact::Ended {
+        if following.record.contact == Contact::Ended || replica.record.demotion().is_some() {
             return Ok(());
         }
         let (mut record, mut next, mut txn) =
@@ -72,7 +68,13 @@ impl Envoy {
             if record.awaits_seed() {
                 txn = self.take_seed(&following, &mut record, source.seed)?;
             }
+            if record.global.is_some() {
+                record.settings.master_verifier = source.cluster.settings.master_verifier.clone();
+            }
             if let Some(replicates) = &mut record.replicates {
+                replicates
+                    .resource_id
+                    .clone_from(&source.cluster.resource_id);
                 replicates.id = arn_in(
                     region,
                     &self.owner.account,
@@ -84,6 +86,8 @@ impl Envoy {
                     self.tell_cluster(txn, &replica.id, "Replication for the Read Replica resumed");
             }
             (next.source, next.contact) = (source.cluster, Contact::Made);
+        } else if record.global.is_some() {
+            return Err(EnvoyError::Unusable(NO_PRIMARY.to_owned()));
         } else {
             let why =
                 "its source is gone, or that region was unlinked or restored to an earlier state";
@@ -106,6 +110,29 @@ impl Envoy {
         self.commit(txn).await
     }
 
+    /// Brings a secondary a new snapshot of its primary, and then replaces its volume.
+    async fn rebuild_cluster(
+        &self,
+        following: &Stored<ClusterFollowing>,
+        old: &Stored<Cluster>,
+    ) -> Result<(), EnvoyError> {
+        let Some(record) = rebuilt(&old.record, UnixMillis::now()) else {
+            return Ok(());
+        };
+        let mut next = Stored {
+            record,
+            ..old.clone()
+        };
+        let source = self
+            .visit_cluster(following, &next)
+            .await?
+            .ok_or_else(|| EnvoyError::Unusable(NO_PRIMARY.to_owned()))?;
+        self.commit(self.take_seed(following, &mut next.record, source.seed)?)
+            .await?;
+        self.commit(replace_volume(self.catalog.view(), old, &next.record)?.unwrap_or_default())
+            .await
+    }
+
     async fn visit_cluster(
         &self,
         following: &Stored<ClusterFollowing>,
@@ -117,6 +144,7 @@ impl Envoy {
             .awaits_seed()
             .then(|| ClusterFollowing::seed(id));
         let visit = Visit {
+            global: replica.record.global.clone(),
             id: id.clone(),
             follower: Follower {
                 region: owner.region.clone(),
@@ -169,6 +197,10 @@ impl Envoy {
                 return Ok(Txn::new().insert(&id, &cluster_arriving(&self.owner.region, arn, seed)));
             }
             SnapshotStatus::Available => {
+                if let Some(image) = &seed.image {
+                    restore.page_bytes = image.page_bytes;
+                    restore.pages_per_group = image.pages_per_group;
+                }
                 restore.from = RestoreSource::Snapshot {
                     id,
                     image: seed.image,

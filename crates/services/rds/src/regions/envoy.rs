@@ -3,10 +3,12 @@
 //! Each step starts from the records and can be repeated, also beside one that still runs on an earlier leader.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use quorate_control::key_of;
 use tokio::task::JoinSet;
 
 use quorate_archive::{Archive, ArchiveError};
@@ -17,9 +19,11 @@ use quorate_control::{
 use quorate_neighbours::{Neighbour, NeighbourError};
 
 use super::copies::MoveManifest;
+use super::global::Confirmed;
 use super::messages::{LEAVE, News, VISIT, Visit};
 use crate::clusters::model::{ClusterFollowing, ClusterSnapshot};
 use crate::events::{ResourceOwner, instance_event};
+use crate::global::GlobalCluster;
 use crate::model::{
     Contact, EventCategory, Follower, Following, Purpose, Snapshot, SnapshotStatus,
 };
@@ -40,6 +44,8 @@ pub struct Envoy {
     pub archive: Option<Archive>,
     /// This region and its account.
     pub owner: ResourceOwner,
+    /// The address that this host's endpoints share.
+    pub endpoint_address: IpAddr,
     /// A folder for objects on their way. It is emptied at each start.
     pub scratch: PathBuf,
     /// The reader of the manifests of clusters' snapshots.
@@ -77,6 +83,10 @@ enum Job {
     FollowCluster(String),
     Copy(String),
     CopyCluster(String),
+    /// Of the records of global clusters.
+    Gossip(RegionName),
+    /// To the home region of a global cluster.
+    Report(String),
     /// Of a follower whose region was unlinked, so that its source keeps no log for it.
     Forget(String),
 }
@@ -151,13 +161,25 @@ impl Envoy {
                 .is_some_and(|link| link.record.token.is_none());
             due.extend(is_unlinked.then_some(Job::Forget(id)));
         }
+        let globals = view.list::<GlobalCluster>()?;
+        if !globals.is_empty() {
+            due.extend(self.copies().regions()?.into_iter().map(Job::Gossip));
+        }
+        due.extend(
+            globals
+                .into_iter()
+                .filter(|it| it.record.members.contains_key(&self.owner.region))
+                .map(|it| Job::Report(it.id)),
+        );
         Ok(due)
     }
 
     async fn repeat(self: Arc<Self>, job: Job) {
         let (mut worked_at, mut is_told) = (Instant::now(), false);
+        let mut confirmed = Confirmed::new();
+        let mut globals = self.catalog.view().watch(&[key_of::<GlobalCluster>("")]);
         loop {
-            match self.step(&job).await {
+            match self.step(&job, &mut confirmed).await {
                 Ok(()) => (worked_at, is_told) = (Instant::now(), false),
                 Err(error) if !is_told && worked_at.elapsed() > FAILING_MAX => {
                     tracing::warn!(?job, %error, "data does not come from another region");
@@ -165,11 +187,15 @@ impl Envoy {
                 }
                 Err(error) => tracing::debug!(?job, %error, "another region is asked again"),
             }
-            tokio::time::sleep(STEP_EVERY).await;
+            tokio::select! {
+                // Clients wait for a switchover's news.
+                Ok(()) = globals.changed(), if matches!(job, Job::Gossip(_)) => {}
+                () = tokio::time::sleep(STEP_EVERY) => {}
+            }
         }
     }
 
-    async fn step(&self, job: &Job) -> Result<(), EnvoyError> {
+    async fn step(&self, job: &Job, confirmed: &mut Confirmed) -> Result<(), EnvoyError> {
         match job {
             Job::Follow(id) => match self.catalog.view().read::<Following>(id)? {
                 None => Ok(()),
@@ -179,6 +205,8 @@ impl Envoy {
                 },
             },
             Job::FollowCluster(id) => self.follow_cluster(id).await,
+            Job::Gossip(region) => Ok(self.gossip(region, confirmed).await?),
+            Job::Report(id) => Ok(self.report_member(id).await?),
             Job::Copy(id) => self.copy::<Snapshot>(id).await,
             Job::CopyCluster(id) => self.copy::<ClusterSnapshot>(id).await,
             Job::Forget(id) => self.commit(Txn::new().discard::<Follower>(id)).await,
@@ -198,7 +226,8 @@ impl Envoy {
                 self.commit(self.told::<ClusterSnapshot>(id, &message, EventCategory::Notification))
                     .await
             }
-            Job::Forget(_) => Ok(()),
+            Job::Gossip(region) => Ok(self.lose_members(region).await?),
+            Job::Report(_) | Job::Forget(_) => Ok(()),
         }
     }
 

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_backup::LogChain;
 use quorate_base::{AccountId, Arn, Epoch, RegionName};
 
+use crate::clusters::model::Membership;
 use crate::clusters::model::{Cluster, ClusterSnapshot};
 use crate::decide::upgrade::default_group;
 use crate::model::{Follower, Instance, LogOffset, Settings, Snapshot};
@@ -43,6 +44,9 @@ pub(super) struct Visit {
     pub(super) may_begin: bool,
     /// The snapshot that a replica waits for.
     pub(super) seed: Option<String>,
+    /// A secondary follows whichever cluster of its history the region has.
+    #[serde(default)]
+    pub(super) global: Option<Membership>,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -6,6 +6,7 @@ mod backups;
 mod clusters;
 mod copies;
 mod envoy;
+mod global;
 mod messages;
 mod reception;
 mod relay;

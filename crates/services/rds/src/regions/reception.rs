@@ -12,13 +12,16 @@ use quorate_neighbours::{Shares, offer, offer_tunnels};
 use quorate_region::EngineIssuer;
 use quorate_region::transport::Router;
 
-use super::clusters::{cluster_of, without_seed};
+use super::clusters::cluster_of;
 use super::messages::{
     ClusterSource, FIND, Found, LEAVE, News, Source, Upstream, VISIT, VISIT_CLUSTER, Visit, Wanted,
 };
 use super::{Reception, Trust, relay};
 use crate::catalogue::Program;
+use crate::clusters::model::Membership;
 use crate::clusters::model::{Cluster, ClusterFollowing, ClusterSnapshot, Volume};
+use crate::clusters::records::without_seed;
+use crate::global::{GlobalCluster, member_of};
 use crate::model::{
     Desired, Follower, Instance, InstanceBackup, Snapshot, SnapshotStatus, resource_id,
 };
@@ -39,8 +42,8 @@ pub fn route(node: &Reception, links: &Arc<Links>, issuer: EngineIssuer, router:
     offer(links, router, LEAVE, move |from, id: String| {
         let catalog = leaves.clone();
         async move {
-            let txn =
-                without_seed(catalog.view(), &id)?.discard::<Follower>(&Follower::id(&from, &id));
+            let txn = without_seed(catalog.view(), Txn::new(), &id)?
+                .discard::<Follower>(&Follower::id(&from, &id));
             catalog.commit(txn).await.map(drop)
         }
     });
@@ -213,15 +216,20 @@ async fn receive_for_cluster(
 ) -> Result<Option<ClusterSource>, CatalogError> {
     let catalog = &node.catalog;
     let id = Follower::id(&from, &visit.id);
-    let follower = Follower {
+    let mut follower = Follower {
         region: from.clone(),
         ..visit.follower
     };
     let known = catalog.read::<Follower>(&id).await?;
-    let source = cluster_of(catalog.view(), &follower.source)?;
-    let Some(source) = source.filter(|_| known.is_some() || visit.may_begin) else {
+    let source = match &visit.global {
+        Some(theirs) => global_primary(catalog.view(), &from, theirs)?,
+        None => cluster_of(catalog.view(), &follower.source)?
+            .filter(|_| known.is_some() || visit.may_begin),
+    };
+    let Some(source) = source else {
         return Ok(None);
     };
+    follower.source.clone_from(&source.record.resource_id);
     let seed_id = ClusterFollowing::seed(&visit.id);
     let seed = catalog.view().read::<ClusterSnapshot>(&seed_id)?;
     let mut txn = match (&seed, visit.seed) {
@@ -229,7 +237,7 @@ async fn receive_for_cluster(
             &seed_id,
             &ClusterSnapshot::of(&source.id, &source.record, UnixMillis::now()),
         ),
-        (_, None) => without_seed(catalog.view(), &visit.id)?,
+        (_, None) => without_seed(catalog.view(), Txn::new(), &visit.id)?,
         (Some(_), Some(_)) => Txn::new(),
     };
     if known.is_none_or(|known| known.record != follower) {
@@ -247,6 +255,26 @@ async fn receive_for_cluster(
         cluster: source.record,
         seed: seed.map(|seed| seed.record),
     }))
+}
+
+/// This region's cluster, if a secondary may follow it.
+fn global_primary(
+    view: &View,
+    from: &RegionName,
+    theirs: &Membership,
+) -> Result<Option<Stored<Cluster>>, CatalogError> {
+    let is_member = view
+        .read::<GlobalCluster>(&theirs.global)?
+        .is_some_and(|it| {
+            it.record.members.contains_key(from) && it.record.history == theirs.history
+        });
+    // A demoted primary still has log to send.
+    let leads = |it: &Cluster| {
+        it.global.as_ref().is_some_and(|own| {
+            own.shares_history(theirs) && (it.replicates.is_none() || own.demotion.is_some())
+        })
+    };
+    Ok(member_of(view, &theirs.global)?.filter(|it| is_member && leads(&it.record)))
 }
 
 /// A region reaches only the engines that its own replicas follow.

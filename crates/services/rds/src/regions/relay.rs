@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Epoch;
+use quorate_base::RegionName;
 use quorate_control::View;
 use quorate_neighbours::Neighbour;
 use quorate_postgres::REPLICATION_ROLE;
@@ -43,6 +44,7 @@ type TlsError = Box<dyn std::error::Error + Send + Sync>;
 pub struct Relay {
     pub(crate) address: SocketAddr,
     pub(crate) epoch: Epoch,
+    pub(crate) region: RegionName,
     _task: JoinSet<()>,
 }
 
@@ -68,6 +70,7 @@ impl Relay {
         let listener = TcpListener::bind((ip, 0)).await?;
         Ok(Relay {
             address: listener.local_addr()?,
+            region: way.neighbour.region.clone(),
             epoch,
             _task: JoinSet::from_iter([way.listen(listener)]),
         })

@@ -49,6 +49,7 @@ impl Envoy {
             .read::<Snapshot>(&format!("seed:{}", following.id))?;
         let seed = seed.filter(|seed| seed.record.status == SnapshotStatus::Creating);
         let visit = Visit {
+            global: None,
             id: following.id.clone(),
             follower: Follower {
                 region: self.owner.region.clone(),

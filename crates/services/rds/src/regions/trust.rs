@@ -6,12 +6,15 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use quorate_control::endpoint_name;
 use quorate_control::{Catalog, CatalogError, NodeRecord, RegionSecret, View};
 use quorate_postgres::REPLICATION_ROLE;
 use quorate_region::{EngineIssuer, IssuedCertificate, ReplicationAuthority};
 
 use crate::blue_green::Deployment;
 use crate::clusters::model::Cluster;
+use crate::clusters::records::global_endpoint_id;
+use crate::global::GlobalCluster;
 use crate::model::Instance;
 
 /// The purpose of the region's secret that is the authorities' key.
@@ -22,6 +25,8 @@ const SECRET: &str = "replication";
 pub struct Trust {
     resource_id: String,
     replicas: BTreeSet<String>,
+    /// The names of its global writer endpoints, in all regions.
+    global_names: Vec<String>,
     /// None only until the first node of this release has registered.
     key: Option<String>,
     has_earlier_nodes: bool,
@@ -65,6 +70,7 @@ impl Trust {
                 .map(|it| it.record.green.resource_id),
         );
         Ok(Trust {
+            global_names: global_names(view, resource_id)?,
             resource_id: resource_id.to_owned(),
             replicas,
             key: view
@@ -82,7 +88,9 @@ impl Trust {
         issuer: &EngineIssuer,
         names: Vec<String>,
     ) -> io::Result<IssuedCertificate> {
-        let mut issued = issuer.server(names).map_err(io::Error::other)?;
+        let mut issued = issuer
+            .server([names, self.global_names.clone()].concat())
+            .map_err(io::Error::other)?;
         let Some(key) = &self.key else {
             return Ok(issued);
         };
@@ -110,4 +118,24 @@ impl Trust {
         };
         issued.map_err(io::Error::other)
     }
+}
+
+fn global_names(view: &View, resource_id: &str) -> Result<Vec<String>, CatalogError> {
+    let own = view
+        .lookup(resource_id, |it: &Cluster| it.global.is_some())?
+        .pop()
+        .and_then(|it| it.record.global);
+    let Some(global) = own
+        .map(|own| view.read::<GlobalCluster>(&own.global))
+        .transpose()?
+        .flatten()
+    else {
+        return Ok(Vec::new());
+    };
+    Ok(global
+        .record
+        .members
+        .keys()
+        .filter_map(|region| endpoint_name(region, &global_endpoint_id(&global.record.name)))
+        .collect())
 }

@@ -170,6 +170,10 @@ impl ClusterServer for ClusterMysql {
         self.running.lead().await
     }
 
+    async fn demote(&self) -> Result<bool, EngineError> {
+        self.running.demote().await.map(|()| true)
+    }
+
     async fn stand_alone(&self) -> Result<(), EngineError> {
         stand_alone(&self.running).await
     }

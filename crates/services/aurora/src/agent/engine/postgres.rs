@@ -163,6 +163,10 @@ impl ClusterServer for RunningPostgres {
         self.promote(PROMOTION_TIMEOUT).await
     }
 
+    async fn demote(&self) -> Result<bool, EngineError> {
+        Ok(false)
+    }
+
     async fn stand_alone(&self) -> Result<(), EngineError> {
         // Its configuration says whom it follows.
         Ok(())

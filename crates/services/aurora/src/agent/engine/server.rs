@@ -28,6 +28,8 @@ pub(in crate::agent) struct Engine {
     pub(in crate::agent) server: Server,
     /// The role that it was started in.
     pub(in crate::agent) part: Part,
+    /// Whether it was demoted while it ran, and must restart before it follows.
+    pub(in crate::agent) is_demoted: bool,
     /// Digest of the parameters that it was last given.
     pub(in crate::agent) digest: String,
     /// The list of its cluster's members that it was last given.
@@ -148,6 +150,9 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Has the writer of a replica cluster apply all that it has received, and take writes.
     async fn promote_replica(&self) -> Result<(), EngineError>;
 
+    /// Has a writer stop taking writes. False if only a restart does that.
+    async fn demote(&self) -> Result<bool, EngineError>;
+
     /// Has it forget whom it followed.
     async fn stand_alone(&self) -> Result<(), EngineError>;
 
@@ -262,6 +267,7 @@ impl Member {
             part,
             digest,
             members: look.members_told(),
+            is_demoted: false,
             checkpoints: Checkpoints::default(),
             version: TakenVersion::new(recorded, &runs),
         })

@@ -6,18 +6,15 @@ use std::time::{Duration, Instant};
 
 use quorate_control::NodeRecord;
 use quorate_engines::{PendingChecksum, Position, SequenceValue, SqlServer, TableSpec};
-use quorate_neighbours::offer;
 use quorate_region::transport::{Requester, Router};
 use serde::{Deserialize, Serialize};
 
 use super::tasks::POLL_EVERY;
 use crate::agent::{AgentHost, StepError};
 use crate::blue_green::Side;
-use crate::model::Follower;
 
 const METHOD: &str = "rds.cutover";
-/// Between regions: a replica cluster's resource id. The answer is its source's position.
-pub(super) const SOURCE_POSITION: &str = "rds.source-position";
+
 /// Writes to a table are held for so long at most, while the green side catches up.
 pub(super) const REACH_WITHIN: Duration = Duration::from_millis(500);
 /// A snapshot that nobody has asked for by then is dropped.
@@ -90,25 +87,7 @@ pub(in crate::agent) fn route(host: &Arc<AgentHost>, router: &mut Router) {
             }
         },
     );
-    let own = host.clone();
-    offer(
-        &host.links,
-        router,
-        SOURCE_POSITION,
-        move |from, replica: String| {
-            let host = own.clone();
-            async move {
-                let view = host.catalog.view();
-                let Some(follower) = view.read::<Follower>(&Follower::id(&from, &replica))? else {
-                    return Ok(None);
-                };
-                let Some(source) = Side::find(view, &follower.record.source)? else {
-                    return Ok(None);
-                };
-                host.ask_writer(&source, Request::Position).await
-            }
-        },
-    );
+    super::global::route(host, router);
 }
 
 async fn answer(

@@ -5,6 +5,8 @@
 mod calls;
 mod compare;
 mod deployment;
+mod global;
+mod heartbeats;
 mod tasks;
 
 pub(super) use calls::route;

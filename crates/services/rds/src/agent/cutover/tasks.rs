@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_control::{CatalogError, key_of};
 use tokio::task::JoinSet;
 
-use super::deployment;
+use super::{deployment, global};
 use crate::agent::AgentHost;
 use crate::blue_green::{Deployment, Pair, Side, Writer};
 use crate::clusters::model::Cluster;
@@ -17,6 +17,8 @@ pub(super) const POLL_EVERY: Duration = Duration::from_millis(5);
 #[derive(Clone, PartialEq)]
 enum Duty {
     Deployment(deployment::Duty),
+    /// With the global cluster's resource id.
+    Global(String),
 }
 
 pub(in crate::agent) async fn run(host: &Arc<AgentHost>) {
@@ -48,6 +50,7 @@ pub(in crate::agent) async fn run(host: &Arc<AgentHost>) {
 
 async fn perform(host: Arc<AgentHost>, (duty, writer): (Duty, Writer)) {
     match duty {
+        Duty::Global(id) => global::run(host, id, writer).await,
         Duty::Deployment(duty) => deployment::Task { host, duty, writer }.run().await,
     }
 }
@@ -75,5 +78,10 @@ fn duties(host: &AgentHost) -> Result<Vec<(Duty, Writer)>, CatalogError> {
         }
     }
 
+    for stored in view.select(|it: &Cluster| it.global.is_some())? {
+        if let Some(own) = stored.record.global.clone() {
+            add(Duty::Global(own.global), Some(&Side::Cluster(stored)));
+        }
+    }
     Ok(due)
 }

@@ -51,7 +51,7 @@ impl Ways {
             .map(|(endpoint, to)| (endpoint, to.at));
         let ways = Ways {
             endpoints: ways.collect(),
-            resource_id: cluster.resource_id.clone(),
+            resource_id: cluster.public_id().to_owned(),
         };
         cluster.settings.iam_authentication.then_some(ways)
     }

@@ -12,7 +12,6 @@ pub(crate) mod parameter_group;
 pub(crate) mod restore;
 pub(crate) mod serverless;
 pub(crate) mod snapshot;
-pub(crate) mod unavailable;
 
 #[cfg(test)]
 mod tests;

@@ -65,7 +65,7 @@ const CLUSTERS: &[Row] = &[
     acted("DatabaseName", "C").shown(),
     // The databases are those of the snapshot.
     moot("DatabaseName", "S"),
-    refused("EnableGlobalWriteForwarding GlobalClusterIdentifier", "CM", "global databases are not offered, so leave it out"),
+    refused("EnableGlobalWriteForwarding", "CM", "send writes to the global writer endpoint"),
     refused("EnableInternetAccessGateway WithExpressConfiguration", SETS, "clients connect through the region's gateways, so leave it out"),
     refused("EnableLimitlessDatabase", "CM", "a cluster has one writer, so leave it out"),
     refused("EnableLocalWriteForwarding", "CM", "send writes to the cluster's endpoint"),
@@ -94,7 +94,7 @@ const AURORA: &[Row] = &[
     flag("EnableHttpEndpoint", "CM").shown_as("HttpEndpointEnabled"),
     words("MonitoringInterval", SETS, MONITORING_INTERVALS).or("0").inherited().recorded().called("monitoring interval"),
     text("MonitoringRoleArn", SETS).inherited().recorded(),
-    acted("ReplicationSourceIdentifier", "C"),
+    acted("GlobalClusterIdentifier ReplicationSourceIdentifier", "C"),
     acted("ServerlessV2ScalingConfiguration", SETS),
     // AWS does not show the type `aurora`.
     text("StorageType", SETS).or("aurora").refusing(AURORA_STORAGE, "a cluster is stored in its volume").inherited().recorded().hidden(),
@@ -109,6 +109,7 @@ const MULTI_AZ: &[Row] = &[
     // Its DB instances always go with it.
     moot("DeleteDBInstances", "D"),
     refused("EnableHttpEndpoint", "CM", "only Aurora has the Data API, so connect with a driver").shown_as("HttpEndpointEnabled"),
+    refused("GlobalClusterIdentifier", "C", "only Aurora has global databases"),
     refused("MaxAllocatedStorage", SETS, "raise AllocatedStorage yourself"),
     refused("Port", "M", "The port of a Multi-AZ DB cluster cannot be modified."),
     refused("ReplicationSourceIdentifier", "C", "use CreateDBInstanceReadReplica"),

@@ -6,7 +6,7 @@ use super::shared::PAGE;
 
 /// The tables that an action's name is enough to choose from.
 #[rustfmt::skip]
-pub static OTHERS: [Table; 13] = [
+pub static OTHERS: [Table; 14] = [
     Table::new("snapshots", &[
         ('C', "CreateDBSnapshot"), ('L', "DescribeDBSnapshots"), ('Y', "CopyDBSnapshot"), ('D', "DeleteDBSnapshot"),
         ('D', "DescribeDBSnapshotAttributes"), ('A', "ModifyDBSnapshotAttribute"), ('M', "ModifyDBSnapshot"),
@@ -107,6 +107,16 @@ pub static OTHERS: [Table; 13] = [
         moot("UpgradeTargetStorageConfig", "C"),
         refused("TargetResourceConfigurations TargetStorageThroughput", "C", "modify the green side once it is available"),
     ]]),
+    Table::new("global clusters", &[
+        ('C', "CreateGlobalCluster"), ('L', "DescribeGlobalClusters"), ('M', "ModifyGlobalCluster"), ('D', "DeleteGlobalCluster"),
+        ('R', "RemoveFromGlobalCluster"), ('S', "SwitchoverGlobalCluster"), ('F', "FailoverGlobalCluster"),
+    ], &[&[
+        acted("GlobalClusterIdentifier", "*"), acted(PAGE, "L"), acted("DeletionProtection EngineVersion", "CM"), acted("NewGlobalClusterIdentifier", "M"),
+        acted("DatabaseName Engine SourceDBClusterIdentifier StorageEncrypted Tags", "C"), recorded("EngineLifecycleSupport", "C"),
+        acted("DbClusterIdentifier", "R"), acted("TargetDbClusterIdentifier", "SF"), acted("AllowDataLoss Switchover", "F"),
+        // Another version is refused.
+        moot("AllowMajorVersionUpgrade", "M"),
+    ]]),
     Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted("ResourceArn", "E")]]),
     Table::new("event subscriptions", &[
         ('C', "CreateEventSubscription"), ('L', "DescribeEventSubscriptions"), ('M', "ModifyEventSubscription"), ('D', "DeleteEventSubscription"),
@@ -119,10 +129,10 @@ pub static OTHERS: [Table; 13] = [
         ('T', "AddTagsToResource"), ('U', "RemoveTagsFromResource"), ('t', "ListTagsForResource"), ('F', "DescribeDBLogFiles"),
         ('f', "DownloadDBLogFilePortion"), ('E', "DescribeEvents"), ('e', "DescribeEventCategories"), ('W', "DescribePendingMaintenanceActions"),
         ('w', "ApplyPendingMaintenanceAction"), ('V', "DescribeDBEngineVersions"), ('O', "DescribeOrderableDBInstanceOptions"),
-        ('A', "DescribeCertificates"), ('G', "DescribeGlobalClusters"),
+        ('A', "DescribeCertificates"),
     ], &[&[
         // AWS documents filters of these actions as not supported.
-        moot("Filters", "tEe"), acted(PAGE, "FEWVOAG"),
+        moot("Filters", "tEe"), acted(PAGE, "FEWVOA"),
         acted("ResourceName", "TUt"), acted("Tags", "T"), acted("TagKeys", "U"),
         acted("DBInstanceIdentifier", "Ff"), acted("FileLastWritten FileSize FilenameContains", "F"), acted("LogFileName Marker NumberOfLines", "f"),
         acted("SourceType", "Ee"), acted("Duration EndTime EventCategories SourceIdentifier StartTime", "E"),
@@ -131,6 +141,6 @@ pub static OTHERS: [Table; 13] = [
         // No version is deprecated, and these lists are Oracle's and SQL Server's.
         moot("IncludeAll ListSupportedCharacterSets ListSupportedTimezones", "V"),
         acted("AvailabilityZoneGroup DBInstanceClass LicenseModel Vpc", "O"),
-        acted("CertificateIdentifier", "A"), acted("GlobalClusterIdentifier", "G"),
+        acted("CertificateIdentifier", "A"),
     ]]),
 ];

@@ -132,7 +132,7 @@ impl Backups {
                 resource,
             )));
         }
-        if let Some(it) = view.find(|it: &Cluster| is_meant(&it.resource_id))? {
+        if let Some(it) = view.find(|it: &Cluster| is_meant(it.public_id()))? {
             let resource = Resource::of_cluster(&it.record.settings, it.record.tags);
             return Ok(Some(live(
                 &it.record.resource_id,

@@ -223,6 +223,7 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         | Op::DeregisterDBProxyTargets => vec![(m::DBProxyName, Plain(TargetGroup))],
         Op::CreateBlueGreenDeployment => vec![(m::BlueGreenDeploymentName, Plain(Deployment)), (m::Source, Source(Db)), (m::TargetDBParameterGroupName, Plain(Parameters)), (m::TargetDBClusterParameterGroupName, Plain(ClusterParameters))],
         Op::DescribeBlueGreenDeployments | Op::SwitchoverBlueGreenDeployment | Op::DeleteBlueGreenDeployment => vec![(m::BlueGreenDeploymentIdentifier, Plain(Deployment))],
+        Op::CreateGlobalCluster | Op::ModifyGlobalCluster | Op::DeleteGlobalCluster | Op::RemoveFromGlobalCluster | Op::SwitchoverGlobalCluster | Op::FailoverGlobalCluster => vec![],
         Op::AddTagsToResource | Op::RemoveTagsFromResource | Op::ListTagsForResource => vec![(m::ResourceName, Plain(Db))],
         Op::DescribePendingMaintenanceActions | Op::ApplyPendingMaintenanceAction => vec![(m::ResourceIdentifier, Plain(Db))],
         Op::DescribeEngineDefaultParameters | Op::DescribeEngineDefaultClusterParameters | Op::DescribeOptionGroupOptions

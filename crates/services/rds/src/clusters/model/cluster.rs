@@ -16,6 +16,7 @@ use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 use quorate_volume::protocol::GroupIndex;
 
+use super::Demotion;
 use super::Membership;
 use crate::clusters::model::{
     ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgrades, CustomEndpoint,
@@ -101,6 +102,9 @@ pub struct Cluster {
     /// Its part in a global cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub global: Option<Membership>,
+    /// Its `resource_id` before a global cluster gave it a new volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_resource_id: Option<String>,
     /// The DB instances of the cluster, by DB instance identifier.
     pub members: BTreeMap<String, ClusterMember>,
 }
@@ -207,6 +211,21 @@ impl Cluster {
                 names.insert(new_id.to_owned());
             }
         }
+    }
+
+    /// `DbClusterResourceId`. Users' policies name it, so it outlives the volume.
+    pub fn public_id(&self) -> &str {
+        self.first_resource_id.as_ref().unwrap_or(&self.resource_id)
+    }
+
+    /// Whether it receives the log of its global cluster's primary.
+    pub fn is_connected_secondary(&self) -> bool {
+        self.writer_runs() && self.global.as_ref().is_some_and(|own| own.is_streaming)
+    }
+
+    /// Set while its global cluster has it neither take writes nor follow.
+    pub fn demotion(&self) -> Option<&Demotion> {
+        self.global.as_ref()?.demotion.as_ref()
     }
 
     /// The writer's member.

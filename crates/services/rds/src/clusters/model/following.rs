@@ -31,14 +31,3 @@ impl Record for ClusterFollowing {
     const TABLE: &'static str = "rds/cluster-following";
     const VERSION: u32 = 1;
 }
-
-/// A cluster's part in a global cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Membership {
-    /// The global cluster's resource id.
-    pub global: String,
-    /// Its identifier.
-    pub name: String,
-    /// The number of its failovers before this volume joined. After a further one, the volume may have diverged.
-    pub history: u32,
-}

@@ -7,6 +7,7 @@ mod cluster;
 mod custom_endpoint;
 mod following;
 mod member;
+mod membership;
 mod parameter_group;
 mod report;
 mod restore;
@@ -25,8 +26,9 @@ pub use cluster::{
     ReplicationSource,
 };
 pub use custom_endpoint::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
-pub use following::{ClusterFollowing, Membership};
+pub use following::ClusterFollowing;
 pub use member::{ClusterMember, MemberDesired, MemberName, MemberOrder, PendingMemberChanges};
+pub use membership::{Demotion, Lineage, Membership, Rebuild};
 pub use parameter_group::ClusterParameterGroup;
 pub use report::{
     AuroraEngineState, AuroraMemberReport, Progress, STORAGE_DETAIL, SegmentHealth, SegmentReport,

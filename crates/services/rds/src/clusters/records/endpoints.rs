@@ -30,6 +30,11 @@ pub fn member_endpoint_id(member: &str) -> String {
     cluster_named(member).map_or_else(|| format!("rds:{member}"), writer_endpoint_id)
 }
 
+/// The id of a global cluster's writer endpoint.
+pub fn global_endpoint_id(name: &str) -> String {
+    format!("rds-global:{name}")
+}
+
 /// The id of a custom endpoint.
 #[must_use]
 pub fn custom_endpoint_id(name: &str) -> String {
@@ -40,6 +45,13 @@ pub fn custom_endpoint_id(name: &str) -> String {
 pub fn move_endpoint(id: &str, cluster: &mut Cluster, endpoint: &str, to: EndpointAddress) {
     if endpoint == reader_endpoint_id(id) {
         cluster.endpoints.reader = to;
+    }
+    if let Some(own) = cluster
+        .global
+        .as_mut()
+        .filter(|own| endpoint == global_endpoint_id(&own.name))
+    {
+        own.endpoint = to;
     }
     for (name, custom) in &mut cluster.endpoints.custom {
         if endpoint == custom_endpoint_id(name) {
@@ -99,13 +111,23 @@ pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Rou
     let mut routes = BTreeMap::from([
         (
             writer_endpoint_id(id),
-            route(cluster.endpoints.writer, true, writer),
+            route(cluster.endpoints.writer, true, writer.clone()),
         ),
         (
             reader_endpoint_id(id),
             route(cluster.endpoints.reader, false, reading),
         ),
     ]);
+    if let Some(own) = cluster
+        .global
+        .as_ref()
+        .filter(|_| cluster.replicates.is_none())
+    {
+        routes.insert(
+            global_endpoint_id(&own.name),
+            route(own.endpoint, true, writer),
+        );
+    }
     for (name, member) in &cluster.members {
         routes.insert(
             member_endpoint_id(name),
@@ -155,9 +177,24 @@ pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
             direct,
         }
     };
+    // The gateways of the primary's region take care of cancel requests.
+    let abroad = cluster
+        .global
+        .iter()
+        .filter(|_| cluster.replicates.is_some())
+        .map(|own| {
+            (
+                global_endpoint_id(&own.name),
+                Endpoint {
+                    targets: own.primary.clone(),
+                    ..Endpoint::without_targets(own.endpoint, EndpointProtocol::Opaque)
+                },
+            )
+        });
     routes(id, cluster)
         .into_iter()
         .map(|(id, route)| (id, endpoint(route)))
+        .chain(abroad)
         .collect()
 }
 

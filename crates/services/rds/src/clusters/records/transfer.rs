@@ -1,7 +1,9 @@
 //! The changes of records that agents make who copy a volume's pages.
 
 use quorate_base::{NodeId, UnixMillis};
+use quorate_control::{CatalogError, Txn, View};
 
+use crate::clusters::model::ClusterFollowing;
 use crate::clusters::model::{
     Attempt, CREDENTIALS_OF_SOURCE, Cluster, ClusterRestore, ClusterSnapshot, RunOf, SnapshotImage,
 };
@@ -108,4 +110,21 @@ pub fn attempt_failed(
     attempt
         .is_of(run)
         .then(|| attempt.failed(why.to_owned(), now))
+}
+
+/// Deletes the snapshot that a replica cluster began with.
+pub(crate) fn without_seed(view: &View, txn: Txn, replica: &str) -> Result<Txn, CatalogError> {
+    let status = SnapshotStatus::Deleting;
+    Ok(
+        match view.read::<ClusterSnapshot>(&ClusterFollowing::seed(replica))? {
+            Some(seed) if seed.record.status != status => txn.replace(
+                &seed,
+                &ClusterSnapshot {
+                    status,
+                    ..seed.record.clone()
+                },
+            ),
+            _ => txn,
+        },
+    )
 }

@@ -34,7 +34,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     }
     let id = identifier::new_id(params, "DBClusterIdentifier")?;
     let tags = context.tags()?;
-    let (settings, secret) = settings(context).await?;
+    let (settings, secret) = settings(context, params.text("EngineVersion")).await?;
     check_free(context, &id).await?;
     let cluster = intent(context, settings, tags)?;
     let with_secret = || async { Ok(NewSecret::insert(secret.as_ref(), Txn::new())) };
@@ -120,12 +120,16 @@ pub(crate) fn intent(
         key_lock: None,
         access: Access::Open,
         global: None,
+        first_resource_id: None,
         members: BTreeMap::new(),
     })
 }
 
 /// Reads and checks everything that a request for a new cluster says.
-async fn settings(context: &Context<'_>) -> Result<(ClusterSettings, Option<NewSecret>)> {
+pub(crate) async fn settings(
+    context: &Context<'_>,
+    version: Option<&str>,
+) -> Result<(ClusterSettings, Option<NewSecret>)> {
     let params = &context.params;
     let asked = params.required("Engine")?;
     let clusters = ApiEngine::find(asked).filter(|engine| engine.is_clusters());
@@ -135,7 +139,7 @@ async fn settings(context: &Context<'_>) -> Result<(ClusterSettings, Option<NewS
         ))
     })?;
     let engines = Engines::read(context).await?;
-    let engine_version = engines.resolve(context, engine, params.text("EngineVersion"))?;
+    let engine_version = engines.resolve(context, engine, version)?;
     let program = Program::of_version(&engine_version);
     let master = master(context, program, "cluster")?;
     let database_name = params.text("DatabaseName");
@@ -144,7 +148,7 @@ async fn settings(context: &Context<'_>) -> Result<(ClusterSettings, Option<NewS
         .transpose()?;
     let mut settings = ClusterSettings {
         engine: engine.name().to_owned(),
-        version_asked: engines.told(engine, &engine_version, params.text("EngineVersion")),
+        version_asked: engines.told(engine, &engine_version, version),
         engine_version,
         master_username: master.username,
         master_verifier: master.verifier,

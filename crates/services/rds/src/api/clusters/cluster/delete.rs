@@ -5,6 +5,7 @@ use quorate_control::{Stored, Txn, retry};
 use crate::api::clusters::cluster::{find, shape};
 use crate::api::clusters::restore::replicas_of;
 use crate::api::clusters::snapshot;
+use crate::api::global::require_no_member;
 use crate::api::{Context, RdsError, Reply, Result, refused};
 use crate::clusters::model::{Cluster, ClusterStatus, MemberDesired};
 use crate::clusters::records;
@@ -26,6 +27,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     }
     retry(|| async {
         let stored = find(context, name).await?;
+        require_no_member(&stored.record)?;
         require_no_replicas(context, &stored).await?;
         let cluster = deleted(&stored, skip_snapshot, snapshot, with_members)?;
         let mut txn = Txn::new();

@@ -71,7 +71,7 @@ async fn of_aurora(context: &Context<'_>) -> Result<Vec<Shown>> {
         let latest = restorable.last().map(|stretch| stretch.latest);
         Shown {
             id: id.clone(),
-            resource_id: record.resource_id.clone(),
+            resource_id: record.public_id().to_owned(),
             engine: record.settings.engine.clone(),
             clone_group: record.clone_group.clone(),
             element: element

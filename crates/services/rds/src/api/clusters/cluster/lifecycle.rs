@@ -5,6 +5,7 @@ use quorate_control::Stored;
 
 use crate::api::clusters::cluster::find;
 use crate::api::clusters::cluster::read::{change, change_shown};
+use crate::api::global::require_no_member;
 use crate::api::instance::fleet;
 use crate::api::{Context, RdsError, Reply, Result};
 use crate::clusters::model::{Cluster, ClusterOrder, ClusterStatus};
@@ -53,6 +54,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
     let decide = |stored: &Stored<Cluster>| {
         require_available(stored)?;
         let mut cluster = stored.record.clone();
+        require_no_member(&cluster)?;
         cluster.stop();
         Ok(cluster)
     };

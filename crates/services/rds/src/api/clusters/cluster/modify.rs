@@ -8,6 +8,7 @@ use crate::api::clusters::cluster::create::check_free;
 use crate::api::clusters::cluster::lifecycle::require_available;
 use crate::api::clusters::cluster::{find, minor_upgrade, shape, upgrade};
 use crate::api::clusters::{parameter_group, serverless};
+use crate::api::global::require_no_member;
 use crate::api::instance::{Fleet, check, tokens, window};
 use crate::api::master_secret::MasterChange;
 use crate::api::members::AURORA_CLUSTERS;
@@ -70,6 +71,9 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         let master = ("cluster", settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
         let master = MasterChange::asked(context, secret, master, program).await?;
+        if master.secret.is_some() {
+            require_no_member(&stored.record)?;
+        }
         let password = asked.password.as_ref().map(|text| program.verifier(text));
         let verifier = password.or_else(|| master.verifier.clone());
         if verifier.is_some() && stored.record.replicates.is_some() {

@@ -38,7 +38,7 @@ pub(super) fn db_cluster_among(
     let cluster = &cluster.as_restored();
     let element = Element::new("DBCluster")
         .field("DBClusterIdentifier", id)
-        .field("DbClusterResourceId", &cluster.resource_id)
+        .field("DbClusterResourceId", cluster.public_id())
         .field("DBClusterArn", context.arn("cluster", id))
         .field("Status", cluster.status_told())
         .field("ClusterCreateTime", cluster.created_at);
@@ -117,7 +117,15 @@ fn with_replication(
     let replicas = replicas_of(cluster, all, followers).map(arn);
     let replicas = Element::texts("ReadReplicaIdentifiers", "ReadReplicaIdentifier", replicas);
     element
-        .field_if("ReplicationSourceIdentifier", source)
+        // Terraform would promote a secondary that shows a source.
+        .field_if(
+            "ReplicationSourceIdentifier",
+            source.filter(|_| cluster.global.is_none()),
+        )
+        .field_if(
+            "GlobalClusterIdentifier",
+            cluster.global.as_ref().map(|own| &own.name),
+        )
         .with(replicas)
 }
 

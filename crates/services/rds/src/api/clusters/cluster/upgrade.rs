@@ -11,6 +11,7 @@ use crate::api::{Context, RdsError, Result};
 use crate::catalogue::{family_of, is_of_other_format};
 use crate::clusters::model::{Cluster, ClusterUpgrade};
 use crate::decide::upgrade::default_group;
+use crate::global::GlobalCluster;
 use crate::model::MajorUpgrade;
 
 const MEMBER_GROUP: &str = "DBInstanceParameterGroupName";
@@ -129,6 +130,16 @@ async fn check_line(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<(
         return refused(format!(
             "DbCluster {id} has read replicas, which cannot follow another major version: delete or promote {} first.",
             replicas.join(", ")
+        ));
+    }
+    if let Some(own) = &cluster.global
+        && context
+            .read::<GlobalCluster>(&own.global)
+            .await?
+            .is_some_and(|it| it.record.members.len() > 1)
+    {
+        return refused(format!(
+            "DbCluster {id} has secondaries, which cannot follow another major version: remove them first."
         ));
     }
     if cluster.writer.is_none() {

@@ -183,7 +183,7 @@ async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {
             let clusters: Vec<Stored<Cluster>> = context.list().await?;
             let mut clusters = clusters.into_iter();
             clusters
-                .find(|cluster| cluster.record.resource_id == resource_id)
+                .find(|cluster| cluster.record.public_id() == resource_id)
                 .ok_or_else(|| RdsError::ClusterNotFound(resource_id.to_owned()))
         }
         _ => refused(

@@ -13,6 +13,7 @@ use crate::api::clusters::restore::point_in_time::{
 };
 use crate::api::clusters::restore::{from_instance, settings};
 use crate::api::far::{self, Far};
+use crate::api::global::require_no_member;
 use crate::api::{Context, RdsError, Reply, Result, refused};
 use crate::catalogue::PasswordVerifier;
 use crate::clusters::model::{
@@ -40,7 +41,12 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
         return from_instance::create_replica(context, &id, tags, source).await;
     }
     if let Some(far) = Far::of(context, "cluster:", source) {
-        return create_from_afar(context, &id, tags, source, far).await;
+        let (cluster, following) = far_replica(context, tags, source, far).await?;
+        require_no_member(&following.source)?;
+        return insert(context, &id, &cluster, || async {
+            Ok(Txn::new().insert(&cluster.resource_id, &following))
+        })
+        .await;
     }
     let stored = find_source(context, source).await?;
     let settings = settings::settings(context, &stored.record.settings).await?;
@@ -66,13 +72,12 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
 }
 
 /// The replica of a cluster in another region. It begins with a snapshot, which `regions` has taken and brings here.
-async fn create_from_afar(
+pub(crate) async fn far_replica(
     context: &Context<'_>,
-    id: &str,
     tags: Vec<Tag>,
     arn: &str,
     far: Far,
-) -> Reply {
+) -> Result<(Cluster, ClusterFollowing)> {
     let found: Option<(Cluster, Volume)> = far.find(context, Wanted::Cluster).await?;
     let (source, volume) = found.ok_or_else(|| RdsError::ClusterNotFound(arn.to_owned()))?;
     let is_available = matches!(
@@ -112,15 +117,13 @@ async fn create_from_afar(
         source,
         contact: Contact::Pending,
     };
-    insert(context, id, &cluster, || async {
-        Ok(Txn::new().insert(&cluster.resource_id, &following))
-    })
-    .await
+    Ok((cluster, following))
 }
 
 async fn find_source(context: &Context<'_>, name: &str) -> Result<Stored<Cluster>> {
     let stored = find(context, name).await?;
     require_readable(&stored)?;
+    require_no_member(&stored.record)?;
     if stored.record.replicates.is_some() {
         return Err(RdsError::InvalidClusterState(format!(
             "DbCluster {} is a read replica, and cannot be the source of another one. Use its own source.",
@@ -150,6 +153,7 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
     let passwords: BTreeMap<_, _> = clusters.chain(instances).collect();
     change(context, |stored| {
         require_available(stored)?;
+        require_no_member(&stored.record)?;
         promoted(stored, &passwords)
     })
     .await

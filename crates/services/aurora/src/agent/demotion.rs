@@ -1,0 +1,55 @@
+//! The writer of a global cluster's primary stops taking writes: for a switchover, or because another region has taken over.
+
+use quorate_rds::agent::StepError;
+use quorate_rds::clusters::model::Demotion;
+
+use super::engine::{Part, Server};
+use super::look::Look;
+use super::member::Member;
+
+impl Member {
+    /// A region that was down may have missed a failover. True if it has just asked: the records may be others now.
+    pub(super) async fn asks_other_regions(&mut self, look: &Look) -> Result<bool, StepError> {
+        let cluster = look.cluster();
+        let Some(own) = cluster
+            .global
+            .as_ref()
+            .filter(|_| !self.knows_global_role && cluster.followed().is_none())
+        else {
+            return Ok(false);
+        };
+        self.host.base.global_copies().spread(&own.global).await?;
+        self.knows_global_role = true;
+        Ok(true)
+    }
+
+    /// Demotes the engine if that is due, and records where its log ends. True if it did either.
+    pub(super) async fn keep_demotion(
+        &mut self,
+        look: &Look,
+        server: &Server,
+    ) -> Result<bool, StepError> {
+        if look.cluster().followed().is_some() && self.takes_writes() {
+            let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| { tracing::warn!(member = %look.name(), %error, "the writer restarts for its demotion"); false });
+            match self.engine.as_mut().filter(|_| is_demoted) {
+                Some(engine) => {
+                    engine.part = Part::Replicates(None);
+                    engine.is_demoted = true;
+                }
+                None => self.restart(look).await?,
+            }
+            return Ok(true);
+        }
+        if look.cluster().demotion() != Some(&Demotion::Due) {
+            return Ok(false);
+        }
+        let end = server.sql.cutover().position().await?;
+        look.change(&self.host, |cluster, at| {
+            let mut record = cluster.clone();
+            *record.global.as_mut()?.demotion.as_mut()? = Demotion::At(end.clone());
+            (cluster.epoch == at.epoch).then_some(record)
+        })
+        .await?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,73 @@
+//! Turns the positions that a primary reports into a secondary's lag. All times are the secondary's, so clocks need not agree.
+
+use std::collections::VecDeque;
+
+use quorate_base::UnixMillis;
+use quorate_engines::{Cutover, EngineError, Position};
+
+/// Beyond this, the lag is overstated.
+const PENDING_MAX: usize = 3_600;
+
+#[derive(Default)]
+pub(super) struct Heartbeats {
+    /// The positions that are not reached yet, with the times at which they were asked for.
+    pending: VecDeque<(UnixMillis, Position)>,
+    /// The secondary has every commit from before this time.
+    complete_until: Option<UnixMillis>,
+    last_answer: Option<UnixMillis>,
+    own: Position,
+    has_moved: bool,
+}
+
+impl Heartbeats {
+    /// Begins a round with the primary's answer.
+    pub(super) fn begin(&mut self, asked_at: UnixMillis, primary: Option<Position>) {
+        self.has_moved = false;
+        if let Some(position) = primary {
+            self.pending.truncate(PENDING_MAX - 1);
+            self.pending.push_back((asked_at, position));
+            self.last_answer = Some(asked_at);
+        }
+    }
+
+    /// Notes the secondary's position. True if that is beyond all of the primary's.
+    pub(super) fn pass(
+        &mut self,
+        server: &dyn Cutover,
+        own: &Position,
+    ) -> Result<bool, EngineError> {
+        self.has_moved |= std::mem::replace(&mut self.own, own.clone()) != *own;
+        while let Some((at, position)) = self.pending.front()
+            && server.excess(position, own)?.is_none()
+        {
+            self.complete_until = Some(*at);
+            self.pending.pop_front();
+        }
+        Ok(self.pending.is_empty())
+    }
+
+    /// Whether the secondary has applied something in this round, or has everything.
+    pub(super) fn has_progressed(&self) -> bool {
+        self.has_moved || self.pending.is_empty()
+    }
+
+    /// An upper bound, once the secondary has reached a position.
+    pub(super) fn lag_ms(&self, now: UnixMillis) -> Option<u64> {
+        self.complete_until
+            .or(self.pending.front().map(|(at, _)| *at))
+            .map(|since| now.millis_since(since))
+    }
+
+    /// The sentences of a failover's event.
+    pub(super) fn loss(&self) -> String {
+        let known = match self.complete_until.zip(self.last_answer) {
+            Some((until, last)) => format!(
+                "It has every commit up to {until}; later ones may be lost. The former primary last answered at {last}."
+            ),
+            None => String::from(
+                "Its writer had not caught up since it started, so the time of the last commit that it has is unknown.",
+            ),
+        };
+        known + " The former primary reports the amount lost when it returns."
+    }
+}

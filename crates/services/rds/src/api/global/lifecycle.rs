@@ -1,0 +1,229 @@
+//! `CreateGlobalCluster`, `ModifyGlobalCluster`, `DeleteGlobalCluster`, and tags.
+
+use std::collections::BTreeMap;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn, retry};
+use quorate_wire::tags::check_tag_count;
+
+use super::describe::{IDENTIFIER, copies, find, named, reply};
+use super::members::{NO_MANAGED_PASSWORD, enroll, membership};
+use crate::api::clusters::cluster::{self, lifecycle::require_available};
+use crate::api::engines::Engines;
+use crate::api::instance::check;
+use crate::api::{
+    Context, RdsError, Reply, Result, identifier, invalid, migration, ports, refused,
+};
+use crate::blue_green::{Deployment, Side};
+use crate::catalogue::{ApiEngine, Program};
+use crate::clusters::model::{Cluster, ClusterSettings, Lineage};
+use crate::clusters::records;
+use crate::global::GlobalCluster;
+use crate::model::{Host, Tag, resource_id};
+
+const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
+
+pub(crate) async fn create(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let name = identifier::new_id(params, IDENTIFIER)?;
+    let id = resource_id("cluster");
+    let here = &context.region.name;
+    migration::require_switchovers(context).await?;
+    let global = retry(|| async {
+        // The name is not the key. Two requests for one name conflict on this record instead.
+        let mut txn = Txn::new().hold(context.list::<Host>().await?.first());
+        require_free(context, &name).await?;
+        let source = source(context).await?;
+        let settings = match &source {
+            Some(it) => it.record.settings.clone(),
+            None => settings(context).await?,
+        };
+        let mut global = GlobalCluster {
+            name: name.clone(),
+            engine_version: settings.version_told().to_owned(),
+            engine: settings.engine,
+            database_name: settings.database_name,
+            storage_encrypted: settings.storage_encrypted,
+            deletion_protection: params.flag("DeletionProtection")?,
+            lifecycle_support: params
+                .text_or("EngineLifecycleSupport", "open-source-rds-extended-support")
+                .to_owned(),
+            tags: context.tags()?,
+            home: here.clone(),
+            history: Lineage {
+                since: UnixMillis::now(),
+                region: here.clone(),
+            },
+            term: 0,
+            version: 0,
+            members: BTreeMap::new(),
+            transition: None,
+            fork: None,
+            news: None,
+            is_deleted: false,
+        };
+        if let Some(source) = source {
+            enroll(&mut global, here, &source.id);
+            let primary = Cluster {
+                global: Some(membership(context, &id, &global, &source.record)?),
+                ..source.record.clone()
+            };
+            txn = ports::claim_of_cluster(
+                context,
+                records::change_in(txn, &source, &primary),
+                &source.id,
+                &primary,
+            )
+            .await?;
+        }
+        context
+            .commit(txn.insert(&id, &global))
+            .await
+            .map(|_| global)
+    })
+    .await?;
+    reply(context, &id, global).await
+}
+
+async fn require_free(context: &Context<'_>, name: &str) -> Result<()> {
+    named(context, name).await?.map_or(Ok(()), |_| {
+        Err(RdsError::GlobalClusterAlreadyExists(name.to_owned()))
+    })
+}
+
+async fn source(context: &Context<'_>) -> Result<Option<Stored<Cluster>>> {
+    let Some(name) = context.params.text("SourceDBClusterIdentifier") else {
+        return Ok(None);
+    };
+    if let Some(parameter) = OF_SOURCE
+        .iter()
+        .find(|it| context.params.text(it).is_some())
+    {
+        return refused(format!(
+            "{parameter} cannot be specified with SourceDBClusterIdentifier: the global cluster inherits it."
+        ));
+    }
+    let stored = cluster::find(context, name).await?;
+    require_available(&stored)?;
+    if context.params.flag("StorageEncrypted")? && !stored.record.settings.storage_encrypted {
+        return refused("StorageEncrypted cannot be specified for a source that is not encrypted.");
+    }
+    if stored.record.settings.master_secret.is_some() {
+        return refused(NO_MANAGED_PASSWORD);
+    }
+    let view = context.catalog().view();
+    let side = Side::Cluster(stored.clone());
+    if side.is_replica()
+        || side.has_other_followers(view)?
+        || !view
+            .lookup(side.resource_id(), |_: &Deployment| true)?
+            .is_empty()
+    {
+        return Err(RdsError::InvalidClusterState(format!(
+            "DbCluster {} is a replica, has replica clusters, or is in a global cluster or a blue/green deployment.",
+            stored.id
+        )));
+    }
+    Ok(Some(stored))
+}
+
+/// The settings of a global cluster without a source.
+async fn settings(context: &Context<'_>) -> Result<ClusterSettings> {
+    let params = &context.params;
+    let Some(asked) = params.text("Engine") else {
+        return invalid(
+            "When creating standalone global cluster, value for engineName should be specified",
+        );
+    };
+    let Some(engine) = ApiEngine::find(asked).filter(|it| it.is_clusters()) else {
+        return invalid(format!("Invalid DB engine for a global cluster: {asked}"));
+    };
+    let engines = Engines::read(context).await?;
+    let engine_version = engines.resolve(context, engine, params.text("EngineVersion"))?;
+    let database = params.text("DatabaseName");
+    database
+        .map(|name| check::db_name(Program::of_version(&engine_version), name))
+        .transpose()?;
+    Ok(ClusterSettings {
+        engine: engine.name().to_owned(),
+        version_asked: engines.told(engine, &engine_version, params.text("EngineVersion")),
+        engine_version,
+        database_name: database.map(str::to_owned),
+        storage_encrypted: params.flag("StorageEncrypted")?,
+        ..ClusterSettings::default()
+    })
+}
+
+pub(super) fn require_settled(global: &GlobalCluster) -> Result<()> {
+    match global.status() {
+        "available" => Ok(()),
+        status => Err(RdsError::InvalidGlobalClusterState(format!(
+            "Global cluster {} is in {status} state.",
+            global.name
+        ))),
+    }
+}
+
+/// Changes the request's global cluster in its home region.
+pub(super) async fn change(
+    context: &Context<'_>,
+    edit: impl Fn(&mut GlobalCluster) -> Result<()>,
+) -> Reply {
+    let id = find(context).await?.id;
+    let changed = copies(context)
+        .change(&id, move |global| {
+            require_settled(global).and_then(|()| edit(global))
+        })
+        .await?;
+    reply(context, &id, changed).await
+}
+
+pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+    let params = &context.params;
+    let present = find(context).await?.record.name;
+    let name =
+        identifier::other_id(params, "NewGlobalClusterIdentifier")?.filter(|name| *name != present);
+    if let Some(name) = &name {
+        require_free(context, name).await?;
+    }
+    change(context, |global| {
+if params.text("EngineVersion").is_some_and(|asked| asked != global.engine_version) {
+return refused("A global cluster has its primary's version. Upgrade each cluster with ModifyDBCluster; before a major upgrade, remove the secondaries.");
+}
+global.name.clone_from(name.as_ref().unwrap_or(&present));
+global.deletion_protection = params.boolean("DeletionProtection")?.unwrap_or(global.deletion_protection);
+Ok(())
+}).await
+}
+
+pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+    change(context, |global| {
+if global.deletion_protection { return refused("Cannot delete protected Global Cluster, please disable deletion protection and try again."); }
+if !global.members.is_empty() { return Err(RdsError::InvalidGlobalClusterState(format!("Global Cluster {} is not empty", GlobalCluster::arn(context.account, &global.name)))); }
+global.is_deleted = true;
+global.tags.clear();
+Ok(())
+}).await
+}
+
+/// The tags after the edit, if there is one.
+pub(crate) async fn edit_tags(
+    context: &Context<'_>,
+    name: &str,
+    edit: crate::api::tags::Edit<'_>,
+) -> Result<Vec<Tag>> {
+    let stored = named(context, name)
+        .await?
+        .ok_or_else(|| RdsError::GlobalClusterNotFound(name.to_owned()))?;
+    let Some(edit) = edit else {
+        return Ok(stored.record.tags);
+    };
+    let changed = copies(context)
+        .change(&stored.id, |global| {
+            edit(&mut global.tags);
+            check_tag_count(&global.tags).map_err(RdsError::from)
+        })
+        .await?;
+    copies(context).spread(&stored.id).await?;
+    Ok(changed.tags)
+}

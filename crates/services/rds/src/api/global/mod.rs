@@ -1,0 +1,11 @@
+//! The actions on global clusters.
+
+mod describe;
+mod lifecycle;
+mod members;
+mod switch;
+
+pub(crate) use describe::describe;
+pub(crate) use lifecycle::{create, delete, edit_tags, modify};
+pub(crate) use members::{create_member, remove, require_no_member};
+pub(crate) use switch::switch;

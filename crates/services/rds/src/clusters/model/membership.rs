@@ -1,0 +1,71 @@
+//! A cluster's part in a global cluster.
+
+use std::net::SocketAddr;
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::EndpointAddress;
+use quorate_engines::Position;
+use serde::{Deserialize, Serialize};
+
+/// The facts about its global cluster that a cluster's agents and endpoints need.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Membership {
+    /// The global cluster's resource id.
+    pub global: String,
+    /// Its identifier.
+    pub name: String,
+    /// The history that this cluster's volume belongs to.
+    pub history: Lineage,
+    /// The volume's copy of the primary is no older than this.
+    pub copied_at: UnixMillis,
+    /// The global writer endpoint in this region.
+    pub endpoint: EndpointAddress,
+    /// That endpoint's targets while the primary is in another region.
+    pub primary: Vec<SocketAddr>,
+    /// Set while the writer must neither take writes nor follow.
+    pub demotion: Option<Demotion>,
+    /// Whether the writer receives the primary's log.
+    pub is_streaming: bool,
+    /// The new volume that is on its way.
+    pub rebuild: Option<Rebuild>,
+}
+
+/// Names a history of writes by the creation or failover that began it. A later one supersedes an earlier one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Lineage {
+    /// When it began.
+    pub since: UnixMillis,
+    /// Where it began.
+    pub region: RegionName,
+}
+
+/// How far a writer is demoted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Demotion {
+    /// It may still take writes.
+    Due,
+    /// Its log ends here.
+    At(Position),
+}
+
+/// A new copy of the primary.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rebuild {
+    /// Of the new volume.
+    pub resource_id: String,
+    /// The primary's region.
+    pub source: RegionName,
+    /// The primary's history.
+    pub history: Lineage,
+    /// When it began.
+    pub since: UnixMillis,
+    /// The snapshot that must have the old volume first.
+    pub snapshot: Option<String>,
+}
+
+impl Membership {
+    /// Whether one's log can continue the other's.
+    pub fn shares_history(&self, other: &Membership) -> bool {
+        self.global == other.global && self.history == other.history
+    }
+}

@@ -1,0 +1,173 @@
+//! Gives this region's cluster the role that its global cluster's record says.
+
+use quorate_base::{RegionName, UnixMillis};
+use quorate_control::{CatalogError, Stored, Txn, View};
+
+use super::{GlobalCluster, Transition};
+use crate::clusters::model::{
+    Cluster, ClusterFollowing, ClusterStatus, Demotion, ReplicationSource,
+};
+use crate::clusters::records::{self, without_seed};
+use crate::events::{ResourceOwner, cluster_event};
+use crate::model::{Contact, EventCategory, Follower};
+
+/// This region's cluster in the global cluster with this resource id.
+pub(crate) fn member_of(
+    view: &View,
+    global: &str,
+) -> Result<Option<Stored<Cluster>>, CatalogError> {
+    view.find(|it: &Cluster| it.global.as_ref().is_some_and(|own| own.global == global))
+}
+
+fn promote(cluster: &mut Cluster) {
+    if cluster.awaits_seed() {
+        cluster.status = ClusterStatus::IncompatibleRestore;
+        cluster.status_detail = Some(String::from(
+            "it left its global cluster before it had a copy",
+        ));
+    }
+    if cluster.writer.is_none() {
+        cluster.replicates = None;
+    }
+    if let Some(source) = cluster
+        .replicates
+        .as_mut()
+        .filter(|source| !source.promoted)
+    {
+        source.promoted = true;
+        if matches!(
+            cluster.status,
+            ClusterStatus::Available | ClusterStatus::BackingUp
+        ) {
+            cluster.status = ClusterStatus::Promoting;
+        }
+    }
+}
+
+/// Makes a member a standalone cluster that takes writes.
+pub(crate) fn leave(cluster: &mut Cluster) {
+    cluster.global = None;
+    promote(cluster);
+}
+
+pub(super) fn decide_role(global: &GlobalCluster, here: &RegionName, cluster: &Cluster) -> Cluster {
+    let mut next = cluster.clone();
+    let Some(own) = next
+        .global
+        .as_mut()
+        .filter(|_| global.members.contains_key(here))
+    else {
+        leave(&mut next);
+        return next;
+    };
+    let is_home = global.home == *here;
+    if is_home && global.history.region == *here {
+        own.history = global.history.clone();
+    }
+    let (hands_over, has_primary) = match &global.transition {
+        None | Some(Transition::CatchingUp { .. }) => (false, true),
+        Some(Transition::Demoting { .. }) => (is_home, false),
+        Some(Transition::Promoting { from, .. }) => (from == here, false),
+    };
+    own.name.clone_from(&global.name);
+    own.primary = global
+        .members
+        .get(&global.home)
+        .filter(|_| has_primary && !is_home)
+        .map(|it| it.gateways.clone())
+        .unwrap_or_default();
+    own.demotion = (hands_over || own.history != global.history)
+        .then(|| own.demotion.take().unwrap_or(Demotion::Due));
+    own.is_streaming &= has_primary && !is_home && own.demotion.is_none();
+    own.rebuild
+        .take_if(|it| it.history != global.history || it.source != global.home);
+    if is_home && own.demotion.is_none() {
+        promote(&mut next);
+    } else if cluster.followed().is_none() {
+        // The first visit to the primary finds its names.
+        next.replicates = Some(ReplicationSource {
+            id: global.name.clone(),
+            resource_id: own.global.clone(),
+            promoted: false,
+        });
+        if next.status == ClusterStatus::Promoting {
+            next.status = ClusterStatus::Available;
+        }
+    }
+    next
+}
+
+/// Adds the changes that are due to the cluster, to its source and to its followers.
+pub(super) fn align(
+    view: &View,
+    here: &RegionName,
+    mut txn: Txn,
+    global: &GlobalCluster,
+    stored: &Stored<Cluster>,
+) -> Result<Txn, CatalogError> {
+    let next = decide_role(global, here, &stored.record);
+    let id = &next.resource_id;
+    let follows = global.home != *here
+        && next
+            .global
+            .as_ref()
+            .is_some_and(|own| own.demotion.is_none());
+    if follows
+        && view
+            .read::<ClusterFollowing>(id)?
+            .is_none_or(|it| it.record.region != global.home)
+    {
+        txn = txn.put(
+            id,
+            &ClusterFollowing {
+                region: global.home.clone(),
+                source: next.clone(),
+                contact: Contact::Pending,
+            },
+        );
+    }
+    // A region that is lost, or follows another one by now, does not take its leave.
+    for stale in view.select(|it: &Follower| {
+        it.source == *id && (global.home != *here || !global.members.contains_key(&it.region))
+    })? {
+        txn = without_seed(
+            view,
+            txn,
+            stale.record.replica.as_deref().unwrap_or_default(),
+        )?
+        .remove(&stale);
+    }
+    Ok(if next == stored.record {
+        txn
+    } else {
+        records::change_in(txn, stored, &next)
+    })
+}
+
+/// Replaces this region's copy of the record. Its cluster changes in the same transaction.
+pub(crate) fn write(
+    view: &View,
+    owner: &ResourceOwner,
+    stored: &Stored<GlobalCluster>,
+    next: &GlobalCluster,
+) -> Result<Txn, CatalogError> {
+    let mut txn = Txn::new().replace(stored, next);
+    let Some(cluster) = member_of(view, &stored.id)? else {
+        return Ok(txn);
+    };
+    if let Some((_, message)) = next
+        .news
+        .as_ref()
+        .filter(|_| next.news != stored.record.news)
+    {
+        let (id, event) = cluster_event(
+            UnixMillis::now(),
+            owner,
+            &cluster.id,
+            message,
+            EventCategory::Failover,
+        );
+        txn = txn.put(&id, &event);
+    }
+    align(view, &owner.region, txn.require(&cluster), next, &cluster)
+}

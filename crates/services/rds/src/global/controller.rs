@@ -1,0 +1,133 @@
+//! The steps of a global cluster that need neither a server nor another region.
+
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{CatalogError, Controller, Plan, Roster, Stored, Txn, View, key_of};
+
+use super::align::align;
+use super::{GlobalCluster, Transition, begin_rebuild, member_of, write};
+use crate::clusters::model::{Cluster, ClusterStatus};
+use crate::events::ResourceOwner;
+
+/// The pause between two attempts to give a secondary its first copy.
+const RETRY_MS: u64 = 60_000;
+
+/// Decides about this region's members of global clusters.
+pub struct GlobalController {
+    owner: ResourceOwner,
+    has_members: bool,
+}
+
+impl Controller for GlobalController {
+    fn plans(&mut self, view: &View, _roster: Roster) -> Result<Vec<Plan>, CatalogError> {
+        let mut plans = Vec::new();
+        self.has_members = false;
+        for global in view.list::<GlobalCluster>()? {
+            let Some(cluster) = member_of(view, &global.id)? else {
+                continue;
+            };
+            self.has_members = true;
+            let txn = self.decide(view, &global, &cluster, UnixMillis::now())?;
+            if !txn.is_empty() {
+                plans.push(Plan {
+                    txn: txn.require(&global),
+                    what: format!(
+                        "global cluster {}: {} is reconciled",
+                        global.record.name, cluster.id
+                    ),
+                });
+            }
+        }
+        Ok(plans)
+    }
+
+    fn inputs(&self) -> Vec<String> {
+        vec![key_of::<GlobalCluster>(""), key_of::<Cluster>("")]
+    }
+
+    fn rest(&self) -> Duration {
+        Duration::from_secs(if self.has_members { 1 } else { 60 })
+    }
+}
+
+impl GlobalController {
+    /// A controller for this region.
+    pub fn new(owner: ResourceOwner) -> GlobalController {
+        GlobalController {
+            owner,
+            has_members: false,
+        }
+    }
+
+    fn decide(
+        &self,
+        view: &View,
+        global: &Stored<GlobalCluster>,
+        cluster: &Stored<Cluster>,
+        now: UnixMillis,
+    ) -> Result<Txn, CatalogError> {
+        let is_home = global.record.home == self.owner.region;
+        if let Some(why) =
+            decide_cancellation(&global.record, &cluster.record, now).filter(|_| is_home)
+        {
+            let mut next = global.record.next();
+            next.cancel(why);
+            return write(view, &self.owner, global, &next);
+        }
+        let txn = align(
+            view,
+            &self.owner.region,
+            Txn::new(),
+            &global.record,
+            cluster,
+        )?;
+        Ok(
+            if txn.is_empty() && !is_home && lacks_copy(&global.record, &cluster.record, now) {
+                begin_rebuild(
+                    &self.owner,
+                    &global.record,
+                    cluster,
+                    "its copy was not completed",
+                    false,
+                )
+            } else {
+                txn
+            },
+        )
+    }
+}
+
+/// Why the primary must take writes again.
+pub(super) fn decide_cancellation(
+    global: &GlobalCluster,
+    primary: &Cluster,
+    now: UnixMillis,
+) -> Option<&'static str> {
+    match global.transition.as_ref()? {
+        Transition::CatchingUp { to, .. } | Transition::Demoting { to, .. }
+            if !global.members.contains_key(to) =>
+        {
+            Some("its target has left the global cluster")
+        }
+        Transition::CatchingUp { deadline, .. } | Transition::Demoting { deadline, .. }
+            if now >= *deadline =>
+        {
+            Some("its target did not catch up in time")
+        }
+        // After a crash, a standby may report its position before it has replayed all of its log.
+        Transition::Demoting { epoch, .. } if *epoch != primary.epoch => {
+            Some("the primary lost its writer")
+        }
+        _ => None,
+    }
+}
+
+fn lacks_copy(global: &GlobalCluster, cluster: &Cluster, now: UnixMillis) -> bool {
+    let has_failed = cluster.status == ClusterStatus::IncompatibleRestore;
+    cluster.global.as_ref().is_some_and(|own| {
+        own.rebuild.is_none()
+            && now.millis_since(own.copied_at) > RETRY_MS
+            && (has_failed || cluster.awaits_seed() && own.history != global.history)
+    })
+}

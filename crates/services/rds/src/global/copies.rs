@@ -1,0 +1,186 @@
+//! Keeps the regions' copies of the records equal. A change is a compare-and-set in the home region; the rest is gossip.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_base::RegionName;
+use quorate_control::{Catalog, CatalogError, Links, Txn, retry};
+use quorate_neighbours::{Neighbour, offer};
+use quorate_region::transport::Router;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{GlobalCluster, write};
+use crate::events::ResourceOwner;
+
+/// Records by their ids. The answer has those of which the other region knows better.
+const EXCHANGE: &str = "rds.global-exchange";
+/// An id, the record as it was read, and its successor. The answer is the record that stands.
+const PROPOSE: &str = "rds.global-propose";
+/// A silent region holds up a request, or a primary's first start, for so long.
+const SPREAD_WITHIN: Duration = Duration::from_secs(2);
+const PROPOSALS_MAX: usize = 8;
+
+type Records = BTreeMap<String, GlobalCluster>;
+
+/// This region's copies, and its ways to the others.
+#[derive(Clone)]
+pub struct Copies {
+    pub(crate) catalog: Catalog,
+    pub(crate) links: Arc<Links>,
+    pub(crate) owner: ResourceOwner,
+}
+
+impl Copies {
+    pub(crate) fn route(&self, router: &mut Router) {
+        let own = self.clone();
+        offer(&self.links, router, EXCHANGE, move |_, theirs: Records| {
+            let own = own.clone();
+            async move { own.merge(theirs).await }
+        });
+        let own = self.clone();
+        offer(
+            &self.links,
+            router,
+            PROPOSE,
+            move |_, (id, read, next): (String, GlobalCluster, GlobalCluster)| {
+                let own = own.clone();
+                async move { own.compare_and_set(&id, &read, &next).await }
+            },
+        );
+    }
+
+    pub(crate) async fn ask<A: DeserializeOwned>(
+        &self,
+        region: &RegionName,
+        method: &'static str,
+        question: &impl Serialize,
+    ) -> Result<A, CatalogError> {
+        Neighbour::new(&self.links, region)
+            .ask(method, question)
+            .await
+            .map_err(|error| {
+                CatalogError::Unavailable(format!("Region {region} cannot be reached: {error}"))
+            })
+    }
+
+    /// Writes `next` if the present record lets it. Returns the one that stands.
+    async fn store(
+        &self,
+        id: &str,
+        next: &GlobalCluster,
+        may_replace: impl Fn(&GlobalCluster) -> bool,
+    ) -> Result<GlobalCluster, CatalogError> {
+        retry(|| async {
+            let txn = match self.catalog.read::<GlobalCluster>(id).await? {
+                None => Txn::new().insert(id, next),
+                Some(stored) if may_replace(&stored.record) => {
+                    write(self.catalog.view(), &self.owner, &stored, next)?
+                }
+                Some(stored) => return Ok(stored.record),
+            };
+            self.catalog.commit(txn).await.map(|_| next.clone())
+        })
+        .await
+    }
+
+    async fn adopt(&self, id: &str, theirs: &GlobalCluster) -> Result<GlobalCluster, CatalogError> {
+        self.store(id, theirs, |own| own.rank() < theirs.rank())
+            .await
+    }
+
+    async fn merge(&self, theirs: Records) -> Result<Records, CatalogError> {
+        let mut newer = Records::new();
+        for (id, record) in theirs {
+            let stands = self.adopt(&id, &record).await?;
+            if stands != record {
+                newer.insert(id, stands);
+            }
+        }
+        Ok(newer)
+    }
+
+    async fn compare_and_set(
+        &self,
+        id: &str,
+        read: &GlobalCluster,
+        next: &GlobalCluster,
+    ) -> Result<GlobalCluster, CatalogError> {
+        // This region may not know yet that it has become the home.
+        self.store(id, next, |own| {
+            own.rank() <= read.rank() && read.home == self.owner.region
+        })
+        .await
+    }
+
+    /// Changes a record in its home region. `edit` may run several times.
+    pub(crate) async fn change<E: From<CatalogError>>(
+        &self,
+        id: &str,
+        edit: impl Fn(&mut GlobalCluster) -> Result<(), E>,
+    ) -> Result<GlobalCluster, E> {
+        for _ in 0..PROPOSALS_MAX {
+            let Some(read) = self
+                .catalog
+                .read::<GlobalCluster>(id)
+                .await?
+                .map(|it| it.record)
+            else {
+                break;
+            };
+            let mut next = read.next();
+            edit(&mut next)?;
+            if next == read.next() {
+                return Ok(read);
+            }
+            let stands = if read.home == self.owner.region {
+                self.compare_and_set(id, &read, &next).await?
+            } else {
+                let stands = self.ask(&read.home, PROPOSE, &(id, &read, &next)).await?;
+                self.adopt(id, &stands).await?;
+                stands
+            };
+            if stands == next {
+                return Ok(next);
+            }
+        }
+        Err(CatalogError::Unavailable(String::from(
+            "the global cluster is being changed by others",
+        ))
+        .into())
+    }
+
+    pub(crate) async fn exchange(
+        &self,
+        region: &RegionName,
+        own: &Records,
+    ) -> Result<(), CatalogError> {
+        self.merge(self.ask(region, EXCHANGE, own).await?)
+            .await
+            .map(drop)
+    }
+
+    pub(crate) fn regions(&self) -> Result<Vec<RegionName>, CatalogError> {
+        Ok(self
+            .links
+            .regions()?
+            .iter()
+            .filter_map(|name| name.parse().ok())
+            .collect())
+    }
+
+    /// Exchanges one record with every region that answers in time. Gossip reaches the others later.
+    pub async fn spread(&self, id: &str) -> Result<(), CatalogError> {
+        let own = &Records::from_iter(self.catalog.read(id).await?.map(|it| (it.id, it.record)));
+        let exchange = |region| async move {
+            let outcome = tokio::time::timeout(SPREAD_WITHIN, self.exchange(&region, own)).await;
+            if !matches!(outcome, Ok(Ok(()))) {
+                tracing::info!(%region, ?outcome, "a region gets a global cluster's record later");
+            }
+        };
+        join_all(self.regions()?.into_iter().map(exchange)).await;
+        Ok(())
+    }
+}

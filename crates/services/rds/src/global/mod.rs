@@ -1,0 +1,21 @@
+//! Global clusters: their records, the copies of those in other regions, and the decisions (`docs/design/global-database.md`).
+//!
+//! Invariants
+//! - Within one history, only the home region changes the record, and only its cluster takes writes.
+//! - A cluster whose history is not the record's follows nobody, and keeps its volume until a snapshot has it.
+//!
+//! Must not know how a log travels: secondaries are replica clusters, which `regions` connects.
+
+mod align;
+mod controller;
+mod copies;
+mod rebuild;
+mod record;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use align::{leave, member_of, write};
+pub use controller::GlobalController;
+pub use copies::Copies;
+pub(crate) use rebuild::{begin_rebuild, rebuilt, replace_volume};
+pub use record::{GlobalCluster, GlobalMember, Transition};

@@ -1,0 +1,173 @@
+//! One global cluster, as every linked region has it.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use quorate_base::{AccountId, Epoch, RegionName, UnixMillis};
+use quorate_control::{CatalogError, Record, Stored, View};
+use quorate_engines::Position;
+use serde::{Deserialize, Serialize};
+
+use crate::clusters::model::Lineage;
+use crate::model::Tag;
+
+/// Id in the catalog: `GlobalClusterResourceId`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the others are AWS's parameters")]
+pub struct GlobalCluster {
+    pub name: String,
+    pub engine: String,
+    pub engine_version: String,
+    pub database_name: Option<String>,
+    pub storage_encrypted: bool,
+    pub deletion_protection: bool,
+    pub lifecycle_support: String,
+    pub tags: Vec<Tag>,
+    /// The region that owns this record. Its member is the primary.
+    pub home: RegionName,
+    pub history: Lineage,
+    /// Counts the changes of `home`, so that a former home that is restored from a backup cannot overrule a later one.
+    pub term: u64,
+    /// Counts all changes.
+    pub version: u64,
+    pub members: BTreeMap<RegionName, GlobalMember>,
+    pub transition: Option<Transition>,
+    /// Where the last failover left the former primary's log.
+    pub fork: Option<Position>,
+    /// The last event for all members, with the version that it was added to.
+    pub news: Option<(u64, String)>,
+    /// A tombstone, or a region that was away would bring the record back.
+    pub is_deleted: bool,
+}
+
+/// A cluster, as its own region reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GlobalMember {
+    /// `DBClusterIdentifier`.
+    pub name: String,
+    /// When it was added. Its cluster's record is written just after that.
+    pub joined_at: UnixMillis,
+    /// Its cluster endpoint, as other regions' gateways reach it.
+    pub gateways: Vec<SocketAddr>,
+    /// Whether this secondary receives the primary's log.
+    pub is_connected: bool,
+}
+
+/// A change of primary under way. A switchover is canceled at its `deadline`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the variants explain their fields")]
+pub enum Transition {
+    /// The primary takes writes until `to` is close behind it.
+    CatchingUp {
+        to: RegionName,
+        deadline: UnixMillis,
+    },
+    /// The primary's writer of this epoch stops taking writes, and `to` applies the rest.
+    Demoting {
+        to: RegionName,
+        deadline: UnixMillis,
+        epoch: Epoch,
+    },
+    /// The home has moved, and its cluster is being promoted.
+    Promoting { from: RegionName, is_failover: bool },
+}
+
+impl GlobalCluster {
+    /// Two regions that were apart may have used one name. The one with a member here is meant.
+    pub(crate) fn named(
+        view: &View,
+        here: &RegionName,
+        name: &str,
+    ) -> Result<Option<Stored<GlobalCluster>>, CatalogError> {
+        let name = name
+            .rsplit_once(":global-cluster:")
+            .map_or(name, |(_, name)| name);
+        let found =
+            view.select(|it: &GlobalCluster| !it.is_deleted && it.name.eq_ignore_ascii_case(name))?;
+        Ok(found
+            .into_iter()
+            .max_by_key(|it| it.record.members.contains_key(here)))
+    }
+
+    /// The ARN for a name. It has no region.
+    pub fn arn(account: &AccountId, name: &str) -> String {
+        format!("arn:aws:rds::{account}:global-cluster:{name}")
+    }
+
+    /// The ARN of a region's cluster.
+    pub fn member_arn(&self, account: &AccountId, region: &RegionName) -> Option<String> {
+        Some(format!(
+            "arn:aws:rds:{region}:{account}:cluster:{}",
+            self.members.get(region)?.name
+        ))
+    }
+
+    /// `Status`.
+    pub fn status(&self) -> &'static str {
+        match self.transition {
+            _ if self.is_deleted => "deleting",
+            None => "available",
+            Some(Transition::Promoting {
+                is_failover: true, ..
+            }) => "failing-over",
+            Some(_) => "switching-over",
+        }
+    }
+
+    /// Of two copies, the one with the higher rank stands.
+    pub(crate) fn rank(&self) -> (&Lineage, u64, u64) {
+        (&self.history, self.term, self.version)
+    }
+
+    /// The next version, which is yet to be edited.
+    pub(crate) fn next(&self) -> GlobalCluster {
+        GlobalCluster {
+            version: self.version + 1,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn announce(&mut self, message: String) {
+        self.news = Some((self.version, message));
+    }
+
+    /// Returns the former home.
+    pub(crate) fn move_home(&mut self, to: &RegionName) -> RegionName {
+        self.term += 1;
+        self.members
+            .values_mut()
+            .for_each(|member| member.is_connected = false);
+        std::mem::replace(&mut self.home, to.clone())
+    }
+
+    pub(crate) fn hand_over(&mut self, to: &RegionName) {
+        self.transition = Some(Transition::Promoting {
+            from: self.move_home(to),
+            is_failover: false,
+        });
+    }
+
+    /// Begins a history. This is the only change that needs no consent of the home region.
+    pub(crate) fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
+        self.history = Lineage {
+            since: now.max(UnixMillis(self.history.since.0 + 1)),
+            region: to.clone(),
+        };
+        self.fork = None;
+        self.transition = Some(Transition::Promoting {
+            from: self.move_home(to),
+            is_failover: true,
+        });
+        self.announce(format!("Global failover to Region {to} started."));
+    }
+
+    pub(crate) fn cancel(&mut self, why: &str) {
+        self.transition = None;
+        self.announce(format!("Global switchover was cancelled: {why}."));
+    }
+}
+
+impl Record for GlobalCluster {
+    const TABLE: &'static str = "rds/global-cluster";
+    const VERSION: u32 = 1;
+}
