@@ -97,12 +97,12 @@ fn orderable_element(
         "SupportsStorageAutoscaling",
         "SupportsKerberosAuthentication",
         "OutpostCapable",
-        "SupportsGlobalDatabases",
         "SupportsDedicatedLogVolume",
     ];
     Element::new("OrderableDBInstanceOption")
         .field("Engine", engine.name())
         .field("EngineVersion", version)
+        .field("SupportsGlobalDatabases", engine.is_clusters())
         .field("DBInstanceClass", &class.name)
         .field("LicenseModel", engine.packaged_program().license())
         .with(Element::list(

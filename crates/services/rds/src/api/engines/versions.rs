@@ -88,7 +88,6 @@ fn version_element(
     let no = [
         "SupportsLogExportsToCloudwatchLogs",
         "SupportsParallelQuery",
-        "SupportsGlobalDatabases",
         "SupportsBabelfish",
         "SupportsLimitlessDatabase",
         "SupportsLocalWriteForwarding",
@@ -98,6 +97,7 @@ fn version_element(
         .field("Engine", engine.name())
         .field("MajorEngineVersion", major(engine, version))
         .field("EngineVersion", version)
+        .field("SupportsGlobalDatabases", engine.is_clusters())
         .field(
             "DBParameterGroupFamily",
             format!("{}{}", engine.name(), major(engine, version)),
