@@ -1,6 +1,8 @@
-"""DB proxies in regions of their own: a cluster that pauses, a dead reader, several gateways."""
+"""DB proxies in regions of their own: a cluster that pauses, a dead reader, a crowd, several gateways."""
 
 import contextlib
+import resource
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -45,6 +47,22 @@ def test_readers_avoid_a_dead_zone(make_region):
             connection = stack.enter_context(readers.connect())
             connection.execute("begin")
             assert value(connection, "select pg_is_in_recovery()")
+
+
+def test_5000_clients_fit_a_limit_of_20000_open_files(make_region):
+    region = make_region(wrapper=["prlimit", "--nofile=20000"])
+    region.start()
+    direct = Database(region, Rds(region).create("shop"))
+    # With MD5 and without TLS, the logins take seconds instead of minutes.
+    proxy = Proxy("front", direct, auth={"ClientPasswordAuthType": "POSTGRES_MD5"}).wait_available()
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(20) as threads:
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+        stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
+        clients = [stack.enter_context(proxy.database.connect(sslmode="disable")) for _ in range(5_000)]
+        backends = set(threads.map(lambda client: value(client, "select pg_backend_pid()"), clients))
+        assert len(backends) <= 50
+        assert direct.one("select pg_backend_pid()") not in backends
 
 
 @needs_hosts

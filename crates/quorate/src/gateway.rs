@@ -124,7 +124,7 @@ impl Services {
 fn start_relay(
     config: &Config,
     regions: &[GatewayRegion],
-    connections_max: usize,
+    files_max: usize,
     stop: &CancellationToken,
 ) -> anyhow::Result<Relay> {
     let cancels = NodeCancels {
@@ -142,7 +142,7 @@ fn start_relay(
         port_first,
         port_last,
         wait_ms: config.endpoint_wait_ms,
-        all_connections_max: connections_max,
+        files_max,
         ..RelayConfig::default()
     };
     let cancels: Arc<dyn CancelHandler> = Arc::new(cancels);
@@ -172,7 +172,7 @@ async fn answer_for_names(
 pub(crate) struct Door {
     pub(crate) switch: Arc<Switch>,
     api: SocketAddr,
-    relayed_max: usize,
+    relay_files_max: usize,
     tls: DoorTls,
 }
 
@@ -210,7 +210,7 @@ impl Door {
             tls: front_door.tls(),
             switch,
             api: front_door.local_addr()?,
-            relayed_max: max.relayed,
+            relay_files_max: max.relay_files,
         };
         Ok((door, tokio::spawn(front_door.run(stop.clone()))))
     }
@@ -283,7 +283,7 @@ impl Gateway {
         stop: &CancellationToken,
     ) -> anyhow::Result<Gateway> {
         let forwarder = Arc::new(config.forwarder()?);
-        let relay = start_relay(config, regions, door.relayed_max, stop)?;
+        let relay = start_relay(config, regions, door.relay_files_max, stop)?;
         let ports: Arc<dyn EndpointPorts> = Arc::new(relay.clone());
         let running = Running {
             pid: std::process::id(),

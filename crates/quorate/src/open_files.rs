@@ -4,10 +4,8 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 /// What a process asks for: more than the usual 1,024, which two pools of connections use up.
 const WANTED: u64 = 65_536;
-/// What a gateway keeps for its API, for calls to nodes and for itself.
+/// What a gateway keeps for its API, for calls to nodes, for its proxies' pools and for itself.
 const KEPT: u64 = 6_000;
-/// A relayed connection has a client's side and a database's.
-const FILES_OF_RELAYED: u64 = 2;
 
 /// Lets this process and its children open as many files as they need, as far as the system allows it.
 pub(crate) fn raise_limit() -> nix::Result<()> {
@@ -24,8 +22,8 @@ pub(crate) fn raise_limit() -> nix::Result<()> {
 pub(crate) struct ConnectionsMax {
     /// Of the API.
     pub(crate) api: usize,
-    /// To databases.
-    pub(crate) relayed: usize,
+    /// Files for the connections to endpoints.
+    pub(crate) relay_files: usize,
 }
 
 impl ConnectionsMax {
@@ -36,11 +34,11 @@ impl ConnectionsMax {
     }
 
     fn share(files: u64, api: usize) -> ConnectionsMax {
-        let relayed = files.saturating_sub(KEPT).max(files / 4) / FILES_OF_RELAYED;
+        let relay_files = files.saturating_sub(KEPT).max(files / 4);
         let count = |files| usize::try_from(files).unwrap_or(usize::MAX);
         ConnectionsMax {
             api: api.min(count(files / 2)),
-            relayed: count(relayed),
+            relay_files: count(relay_files),
         }
     }
 }
@@ -52,13 +50,13 @@ mod tests {
     #[test]
     fn the_api_and_the_relays_leave_files_to_each_other() {
         let cases = [
-            (1_024, 512, 128),
-            (20_000, 4_096, 7_000),
-            (65_536, 4_096, 29_768),
+            (1_024, 512, 256),
+            (20_000, 4_096, 14_000),
+            (65_536, 4_096, 59_536),
         ];
-        for (files, api, relayed) in cases {
+        for (files, api, relay_files) in cases {
             let shared = ConnectionsMax::share(files, 4_096);
-            assert_eq!(shared, ConnectionsMax { api, relayed });
+            assert_eq!(shared, ConnectionsMax { api, relay_files });
         }
     }
 }

@@ -37,8 +37,8 @@ pub struct RelayConfig {
     pub lanes: usize,
     /// Connections of one endpoint; more are closed as they come.
     pub connections_max: usize,
-    /// Connections of all endpoints. The fuller it gets, the fewer one endpoint may have: no more than are left for others.
-    pub all_connections_max: usize,
+    /// Open files for the connections of all endpoints. The fuller it gets, the fewer one endpoint may have: no more than are left for others.
+    pub files_max: usize,
     /// How long a client of PostgreSQL, which speaks first, may say nothing.
     pub first_byte_ms: u64,
     /// Idle time after which a peer is asked whether it is still there.
@@ -67,7 +67,7 @@ impl Default for RelayConfig {
             bind_pause_max_ms: 5_000,
             lanes: 0,
             connections_max: 10_000,
-            all_connections_max: 20_000,
+            files_max: 40_000,
             first_byte_ms: 10_000,
             keepalive_idle_s: 10,
             keepalive_interval_s: 3,

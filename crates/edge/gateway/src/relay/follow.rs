@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
 
@@ -33,6 +33,8 @@ const KNOCKS_MAX: usize = 1_024;
 pub(crate) struct Shared {
     pub(crate) config: RelayConfig,
     pub(crate) stats: RelayStats,
+    /// Files that the open connections count for.
+    pub(crate) files: AtomicUsize,
     pub(crate) lanes: Lanes,
     /// The runtime that made the relay.
     pub(crate) control: Handle,
@@ -96,6 +98,7 @@ impl Relay {
             steering,
             config,
             stats: RelayStats::default(),
+            files: AtomicUsize::new(0),
             lanes,
             control: Handle::current(),
             cancels,

@@ -20,6 +20,10 @@ use crate::relay::stats::add;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// First pause before a taken port is tried again; doubled each time.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
+/// A relayed connection has a client's side and a database's.
+const FILES_OF_RELAYED: usize = 2;
+/// A proxy's clients share few connections to the database.
+const FILES_OF_TERMINATED: usize = 1;
 
 /// Listens until the endpoint is gone. `reserved` is the listener held since the port was given out.
 pub(crate) async fn listen(line: Arc<Line>, reserved: Option<StdListener>) {
@@ -103,9 +107,19 @@ async fn bind_at_last(line: &Line) -> TcpListener {
 fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
-    let own = config.connections_max - line.places.available_permits();
-    let open = usize::try_from(shared.stats.open.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
-    let left = config.all_connections_max.saturating_sub(open);
+    let is_terminated = shared
+        .terminator()
+        .as_ref()
+        .is_some_and(|it| it.serves(&line.id));
+    let files = if is_terminated {
+        FILES_OF_TERMINATED
+    } else {
+        FILES_OF_RELAYED
+    };
+    let own = files * (config.connections_max - line.places.available_permits());
+    let left = config
+        .files_max
+        .saturating_sub(shared.files.load(Ordering::Relaxed));
     let place = Arc::clone(&line.places).try_acquire_owned();
     let Some(place) = place.ok().filter(|_| own < left) else {
         add(&shared.stats.refused);
@@ -116,7 +130,9 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
     let client = client.into_std()?;
     add(&shared.stats.opened);
     add(&shared.stats.open);
+    shared.files.fetch_add(files, Ordering::Relaxed);
     let open = Open {
+        files,
         line: Arc::clone(line),
         _place: place,
     };
@@ -147,6 +163,7 @@ fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
 
 /// Counts a connection as open for as long as it lives.
 struct Open {
+    files: usize,
     line: Arc<Line>,
     _place: OwnedSemaphorePermit,
 }
@@ -155,5 +172,9 @@ impl Drop for Open {
     fn drop(&mut self) {
         let open = &self.line.shared.stats.open;
         open.fetch_sub(1, Ordering::Relaxed);
+        self.line
+            .shared
+            .files
+            .fetch_sub(self.files, Ordering::Relaxed);
     }
 }

@@ -14,7 +14,7 @@ async fn connections_beyond_the_bound_are_closed() {
 
 #[tokio::test]
 async fn one_endpoint_leaves_connections_to_the_others() {
-    let world = world(|c| c.all_connections_max = 9, None);
+    let world = world(|c| c.files_max = 18, None);
     let (port, _database) = world.endpoint(EndpointProtocol::Opaque).await;
     let mut held = Vec::new();
     for _ in 0..12 {
