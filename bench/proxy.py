@@ -125,9 +125,6 @@ def throughput(direct: Any, asked: argparse.Namespace) -> None:
         compare("select", SELECT, both, asked)
         compare("select, prepared", PREPARED, both if prepares else both[:1], asked)
         compare("TPC-B", [], both, asked)
-        # A view can hide a function, so the proxy then resets a connection for each new client.
-        proxy.database.ask("create view any_view as select 1")
-        compare("select, in a database with a view", SELECT, both, asked)
     proxy.delete()
 
 

@@ -153,8 +153,8 @@ def test_state_from_behind_a_view_reaches_no_other_client(proxy):
     with proxy.database.connect() as one, proxy.database.connect() as other:
         read = proxy.pick("show work_mem", "select @@max_sort_length")
         assert value(one, read) == (usual := value(other, read))
-        proxy.database.ask(f"create function hidden() returns int {body}")
-        proxy.database.ask("create view plain as select hidden()")
+        proxy.direct.ask(f"create function hidden() returns int {body}")
+        proxy.direct.ask("create view plain as select hidden()")
         for _ in range(3):
             one.execute("select * from plain")
             assert value(other, read) == usual
@@ -178,6 +178,17 @@ def test_a_short_timeout_fails_no_other_client(site, proxy):
             assert value(other, "select 1") == 1
 
 
+def test_a_reset_is_no_part_of_the_next_transaction(proxy):
+    proxy.direct.ask("create table tidied (n int)")
+    named = proxy.pick({"application_name": "till"}, {})
+    with proxy.database.connect(**named) as one, proxy.database.connect(**named) as other:
+        for sql in ("rollback", proxy.pick("vacuum tidied", "optimize table tidied"), "start transaction read only"):
+            other.execute("select 1")
+            one.execute(sql)
+            one.execute("rollback")
+            assert value(one, proxy.pick("show application_name", "select database()")) == proxy.pick("till", "shop")
+
+
 def check_statements_of_postgres(proxy):
     noon = "select extract(epoch from timestamptz '1970-01-01 12:00') / 3600"
     with proxy.database.connect() as one, proxy.database.connect() as other:
@@ -189,6 +200,8 @@ def check_statements_of_postgres(proxy):
             one.execute(noon, prepare=True)
             one.execute("commit")
             assert rows(other, noon, prepare=True) == [(12,)]
+        assert value(other, "select count(*) from pg_prepared_statements") == 1
+        assert value(one, "select count(*) from pg_prepared_statements") == 0
         one.prepared_max = 700
         for number in 2 * [*range(600)]:
             assert rows(one, f"select {number}", prepare=True) == [(number,)]

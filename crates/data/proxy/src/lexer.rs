@@ -45,16 +45,6 @@ impl<'a> Token<'a> {
         lower.make_ascii_lowercase();
         lower
     }
-
-    /// Whether a parenthesis after this token may call a stored function.
-    pub(crate) fn may_be_routine(self) -> bool {
-        const HARMLESS: &[&str] = &[
-            "in", "and", "or", "not", "on", "as", "from", "join", "where", "select", "exists",
-            "any", "all", "using", "over", "count", "sum", "min", "max", "avg", "coalesce", "cast",
-            "lower", "upper", "now",
-        ];
-        self.name().is_some() && !self.is_any(HARMLESS)
-    }
 }
 
 #[derive(Clone)]

@@ -2,9 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
-use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
@@ -22,9 +20,6 @@ use crate::pool::{Login, Pooled};
 use crate::registry::Client;
 use crate::shared::{Server, Shared};
 
-/// Stored code that was created past this proxy is noticed within this time.
-const SURVEY_TTL: Duration = Duration::from_secs(5);
-
 pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) state: ServerState,
@@ -32,28 +27,12 @@ pub(crate) struct Connection {
     /// The ParameterStatus messages of its login, but for `application_name`.
     pub(super) greeting: Arc<BytesMut>,
     connections_max: usize,
-    surveyed_at: Instant,
-    /// `Cache::code_changes` at that time.
-    code_changes: u64,
 }
 
-impl Connection {
-    /// Forgets the survey of stored code if it may be out of date.
-    pub(super) fn expire_survey(&mut self, cache: &Cache) {
-        let changes = cache.code_changes.load(Ordering::Relaxed);
-        if changes != self.code_changes || self.surveyed_at.elapsed() > SURVEY_TTL {
-            self.state.stored_code = None;
-            (self.surveyed_at, self.code_changes) = (Instant::now(), changes);
-        }
-    }
-}
-
-/// Makes logins and resets cheap.
+/// Makes logins cheap.
 #[derive(Default)]
 pub(crate) struct Cache {
     pub(super) keys: Keys,
-    /// Counts the transactions that may have created stored code.
-    pub(super) code_changes: AtomicU64,
     /// The greetings of open connections, so that a login need not wait for a free one.
     greetings: Mutex<HashMap<(SocketAddr, Login), Weak<BytesMut>>>,
 }
@@ -161,8 +140,6 @@ impl Server for Connection {
         Ok(Connection {
             peer,
             state: ServerState::new(init_query),
-            surveyed_at: Instant::now(),
-            code_changes: 0,
             cancel_key,
             greeting: shared.cache.share_greeting(address, login, greeting),
             connections_max: text(connections_max)

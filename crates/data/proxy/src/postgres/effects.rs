@@ -12,8 +12,6 @@ const LOOKAHEADS_MAX: usize = 1_000;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Effects {
-    /// It may run stored code, which can leave any state behind.
-    pub(super) taints: bool,
     /// It may add settings or objects to the session.
     pub(super) adds_state: bool,
     /// It may remove some.
@@ -27,8 +25,6 @@ pub(super) struct Effects {
     pub(super) reads_sequence: bool,
     /// Idle connections would block it, or would not notice it.
     pub(super) renews_pool: bool,
-    /// It may create a view, a policy or a routine.
-    pub(super) stores_code: bool,
     /// Its first statement opens a transaction block.
     pub(super) begins: bool,
     /// One of its statements ends a transaction block.
@@ -39,11 +35,8 @@ pub(super) struct Effects {
 impl Effects {
     pub(super) fn of(sql: &[u8]) -> Effects {
         let lexer = Lexer::new(sql, Protocol::Postgres);
-        // The meaning of a backslash depends on settings and encoding, so the tokens may be wrong.
-        let taints = memchr::memchr(b'\\', sql).is_some();
         let mut effects = Effects {
             begins: lexer.peek().is_any(&["begin", "start"]),
-            taints,
             ..Effects::default()
         };
         effects.scan(lexer, false);
@@ -59,17 +52,12 @@ impl Effects {
                 self.statement(word, lexer.clone());
             }
             match (token, word) {
-                (Token::Symbol(b'('), _) => self.taints |= previous.may_be_routine(),
                 (Token::Text(code), _) if first.is("do") && !is_block => {
                     self.scan(Lexer::new(code, Protocol::Postgres), true)
                 }
-                (_, b"insert" | b"update" | b"delete" | b"merge" | b"into") => self.taints = true,
                 (_, b"temp" | b"temporary") => {
                     self.adds_state |=
                         previous.is_any(&["create", "into", "local", "global", "replace"])
-                }
-                (_, b"view" | b"rule" | b"policy" | b"function" | b"procedure" | b"extension") => {
-                    self.stores_code |= is_block || first.is("create")
                 }
                 (_, b"hold") => self.adds_state |= previous.is("with"),
                 (_, b"set_config") if lexer.peek() == Token::Symbol(b'(') => {
@@ -101,13 +89,7 @@ impl Effects {
 
     fn statement(&mut self, verb: &[u8], mut rest: Lexer<'_>) {
         match verb {
-            b"select" | b"with" | b"show" | b"begin" | b"start" | b"savepoint" | b"release" => {
-                return;
-            }
-            b"commit" | b"end" | b"rollback" | b"abort" => {
-                self.ends = true;
-                return;
-            }
+            b"commit" | b"end" | b"rollback" | b"abort" => self.ends = true,
             b"set" => self.set(rest),
             b"prepare" if rest.eat("transaction") => self.ends = true,
             b"prepare" | b"listen" | b"do" | b"call" => self.adds_state = true,
@@ -132,7 +114,6 @@ impl Effects {
             }
             _ => {}
         }
-        self.taints = true;
     }
 
     fn set(&mut self, mut rest: Lexer<'_>) {

@@ -166,7 +166,6 @@ impl Attached<'_> {
 
     /// Notes a statement whose text is unknown.
     fn note_opaque(&mut self) {
-        self.server.is_tainted = true;
         self.progress.may_commit |= !self.progress.in_block;
     }
 
@@ -177,8 +176,6 @@ impl Attached<'_> {
         progress.may_commit |= !progress.in_block;
         progress.renews_pool |= effects.renews_pool;
         progress.renews_pool_at_end |= effects.renews_pool;
-        progress.stores_code |= effects.stores_code;
-        self.server.is_tainted |= effects.taints;
         let has_state = progress.found_pin.is_some()
             || (effects.removes_state && *session.settings != session.initial);
         progress.needs_inspection |= effects.adds_state || (effects.removes_state && has_state);

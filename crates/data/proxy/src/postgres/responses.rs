@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::message::{Message, columns, error_field, server_error};
 use super::session::{Attached, Due};
-use super::settings::{PIN, StoredCode};
+use super::settings::PIN;
 use crate::failure::{Failure, Result};
 use crate::fields::text;
 
@@ -20,29 +20,20 @@ impl Attached<'_> {
             return Ok(progress.is_closed);
         }
         match (progress.due.front(), message.tag) {
-            (Some(Due::Restoration), b'E') => return Err(server_error(message.body)),
-            // The survey's row is the first with two columns.
-            (Some(Due::Restoration), b'D')
-                if message.body.starts_with(&[0, 2]) && self.server.stored_code.is_none() =>
-            {
-                let [runs_unseen, prepares] = columns(message.body)?.map(|it| it == b"t");
-                self.server.stored_code = Some(StoredCode {
-                    runs_unseen,
-                    prepares,
-                });
+            (Some(Due::Restoration | Due::Discard), b'E') => {
+                return Err(server_error(message.body));
+            }
+            (Some(Due::Restoration), b'Z') | (Some(Due::Discard), b'C') => {
+                progress.due.pop_front();
                 return Ok(false);
             }
-            (Some(Due::Restoration), tag) => {
-                if tag == b'Z' {
-                    progress.due.pop_front();
-                }
-                return Ok(false);
-            }
+            (Some(Due::Restoration | Due::Discard), _) => return Ok(false),
             (Some(Due::Inspection), _) => return self.on_inspection(message),
             (_, b'1' | b'3') => return self.on_completion(),
             (_, b'Z') => self.on_ready(message.body != b"I")?,
             (_, b'S') => {
                 progress.has_changed_settings = true;
+                self.server.has_reported_settings = true;
                 progress.needs_inspection |= !progress.in_block && self.server.settings.is_some()
             }
             (_, b'G') => progress.is_copying = true,

@@ -3,7 +3,6 @@
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -53,7 +52,6 @@ pub(super) async fn serve(
         last_lease = lease.number;
         client.attach((lease.server.address, lease.connection().cancel_key.clone()));
         let (mut progress, connection) = (Progress::default(), lease.connection());
-        connection.expire_survey(&shared.cache);
         Attached {
             session: &mut session,
             server: &mut connection.state,
@@ -212,9 +210,6 @@ fn announce_changes(shared: &Shared<Connection>, progress: &mut Progress, phase:
         || (has_ended && std::mem::take(&mut progress.renews_pool_at_end))
     {
         shared.renew();
-    }
-    if has_ended && std::mem::take(&mut progress.stores_code) {
-        shared.cache.code_changes.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -9,20 +9,23 @@ use bytes::{Buf, BytesMut};
 use lru::LruCache;
 
 use super::message::{peek, put};
-use super::settings::{APPLICATION_NAME, SURVEY, Settings, StoredCode, inspection, restoration};
+use super::settings::{APPLICATION_NAME, Settings, discard, inspection, restoration};
 use super::statements::{Digest, Statement, Statements};
 use crate::failure::{Failure, Result};
 use crate::peer::{Buffers, MESSAGE_BYTES_MAX};
+
+/// Empty names, no parameters and no formats.
+const BIND_UNNAMED: [u8; 8] = [0; 8];
+/// An empty name, and no limit on rows.
+const EXECUTE_UNNAMED: [u8; 5] = [0; 5];
 
 /// The state of a server's session, as far as the proxy knows it.
 pub(super) struct ServerState {
     pub(super) init_query: String,
     /// None if they are unknown.
     pub(super) settings: Option<Arc<Settings>>,
-    /// Whether it may have other state of its last client.
-    pub(super) is_tainted: bool,
-    /// None if it is unknown, or was surveyed too long ago.
-    pub(super) stored_code: Option<StoredCode>,
+    /// Whether it has reported a changed setting since its last restoration.
+    pub(super) has_reported_settings: bool,
     /// With the serial of their Parse.
     pub(super) statements: LruCache<Digest, u64>,
 }
@@ -32,8 +35,7 @@ impl ServerState {
         ServerState {
             init_query,
             settings: Some(Arc::default()),
-            is_tainted: false,
-            stored_code: None,
+            has_reported_settings: false,
             statements: LruCache::unbounded(),
         }
     }
@@ -89,6 +91,8 @@ pub(super) enum Due {
     Sync,
     Query,
     Restoration,
+    /// All responses to one statement of [`discard`].
+    Discard,
     Inspection,
 }
 
@@ -137,7 +141,6 @@ pub(super) struct Progress {
     pub(super) fixed_pin: Option<&'static str>,
     /// Whether the server may send more than `due` says.
     pub(super) is_spoiled: bool,
-    pub(super) stores_code: bool,
     pub(super) renews_pool: bool,
     /// Connections that open before the commit would miss the change too.
     pub(super) renews_pool_at_end: bool,
@@ -180,20 +183,27 @@ impl Attached<'_> {
     /// `is_continued` says that the connection is new, or that neither has had another lease since their last one together.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
         let (server, settings) = (&mut *self.server, &self.session.settings);
-        let may_have_state =
-            server.is_tainted || server.stored_code.is_none_or(|code| code.runs_unseen);
-        if server.settings.as_ref() == Some(settings) && (is_continued || !may_have_state) {
+        let has_same_settings = server.settings.as_ref() == Some(settings);
+        // Any query of another client may have left state: a view can call a function.
+        if has_same_settings && is_continued {
             return;
         }
-        let mut script = String::new();
-        if server.stored_code.is_none_or(|code| code.prepares) {
-            script.push_str("DEALLOCATE ALL;");
-            server.statements.clear();
+        server.statements.clear();
+        let script = server.init_query.clone();
+        // Without a Sync the reset shares the client's packets, so the reports of its changes could not be told from the client's.
+        if has_same_settings
+            && !server.has_reported_settings
+            && script.is_empty()
+            && let Some(statements) = discard(settings)
+        {
+            for sql in statements {
+                put(to_server, b'P', &[b"\0", sql.as_bytes(), b"\0\0\0"]);
+                put(to_server, b'B', &[&BIND_UNNAMED]);
+                put(to_server, b'E', &[&EXECUTE_UNNAMED]);
+                self.progress.due.push_back(Due::Discard);
+            }
+            return;
         }
-        if server.stored_code.is_none() {
-            script.push_str(SURVEY);
-        }
-        script.push_str(&server.init_query);
         // A pipelined ROLLBACK would get past a failed restoration, so one that may fail is awaited.
         self.progress.awaits_restoration = **settings != self.session.initial
             || !script.is_empty()
@@ -201,7 +211,8 @@ impl Attached<'_> {
                 .settings
                 .as_ref()
                 .is_some_and(|last| last.contains_key("statement_timeout"));
-        (server.settings, server.is_tainted) = (Some(settings.clone()), false);
+        server.settings = Some(settings.clone());
+        server.has_reported_settings = false;
         self.query(to_server, &restoration(&script, settings), Due::Restoration);
     }
 
@@ -248,6 +259,8 @@ impl Attached<'_> {
             _ if progress.is_closed => false,
             Some(Due::Inspection) => false,
             Some(Due::Restoration) if progress.awaits_restoration => false,
+            // If it fails, the server skips only the first batch.
+            Some(Due::Discard) => !matches!(progress.due.back(), Some(Due::Sync | Due::Query)),
             Some(_) => !is_leaving || progress.is_unsynced || progress.is_copying,
             None => self.phase() != Phase::Done,
         }

@@ -9,8 +9,8 @@ pub(super) const APPLICATION_NAME: &str = "application_name";
 /// In the inspection's rows, the name of a reason to pin.
 pub(super) const PIN: &str = "";
 
-/// `DISCARD ALL`, but for prepared statements and plans.
-const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
+/// `DISCARD ALL`, in a form that a transaction block allows.
+const RESET: &str = "RESET ROLE;RESET ALL;CLOSE ALL;DEALLOCATE ALL;UNLISTEN *;DISCARD TEMP;DISCARD SEQUENCES;SELECT pg_catalog.pg_advisory_unlock_all();";
 
 const STATE: &str = "\
 SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable') \
@@ -21,22 +21,6 @@ UNION ALL SELECT '', 'an advisory lock' WHERE EXISTS (SELECT FROM pg_catalog.pg_
 UNION ALL SELECT '', 'LISTEN' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels()) \
 UNION ALL SELECT '', 'a cursor WITH HOLD' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
 UNION ALL SELECT '', 'PREPARE in SQL' WHERE EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)";
-
-/// Its row is a [`StoredCode`]. The objects of users have OIDs from 16384; languages 12 and 13 are `internal` and C.
-pub(super) const SURVEY: &str = "\
-SELECT EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE oid >= 16384) OR EXISTS (SELECT FROM pg_catalog.pg_policy) \
-  OR EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid >= 16384 AND prolang > 13 \
-    AND prorettype NOT IN ('pg_catalog.trigger'::pg_catalog.regtype, 'pg_catalog.event_trigger'::pg_catalog.regtype)), \
-  EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid >= 16384 AND prosrc ILIKE '%prepare %');";
-
-/// The stored code of a database, as far as it decides how to reset a connection.
-#[derive(Clone, Copy)]
-pub(super) struct StoredCode {
-    /// A query that names no function may run some: through a view, a policy or an operator.
-    pub(super) runs_unseen: bool,
-    /// A routine may run PREPARE.
-    pub(super) prepares: bool,
-}
 
 fn is_plain(text: &str) -> bool {
     text.bytes()
@@ -66,6 +50,22 @@ pub(super) fn inspection(custom: &BTreeSet<String>) -> String {
     format!(
         "SELECT n, pg_catalog.encode(pg_catalog.convert_to(v, 'UTF8'), 'hex') FROM ({STATE}{custom}) AS state (n, v) WHERE v IS NOT NULL"
     )
+}
+
+/// A cheaper restoration, for a session that has at most a name. Its statements leave no transaction open, even without a Sync.
+pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
+    let mut statements = vec!["DISCARD ALL".to_owned()];
+    for (name, value) in settings {
+        if name != APPLICATION_NAME || !is_plain(value) {
+            return None;
+        }
+        statements.extend([
+            "BEGIN".to_owned(),
+            format!("SET {name}='{value}'"),
+            "COMMIT".to_owned(),
+        ]);
+    }
+    Some(statements)
 }
 
 /// If it fails, its transaction stays aborted, so the statements that are pipelined behind it fail too.

@@ -91,6 +91,20 @@ fn a_statement_is_prepared_again_on_another_connection_unseen() {
 }
 
 #[test]
+fn only_one_batch_follows_a_reset_that_may_still_fail() {
+    let mut rig = Rig::new();
+    Attached {
+        session: &mut rig.session,
+        server: &mut rig.state,
+        progress: &mut rig.progress,
+    }
+    .begin(false, &mut rig.server.output);
+    assert_eq!(rig.request(&["S", "Qselect 1\0"]), "PBES");
+    assert_eq!(rig.respond(&["1", "2", "CDISCARD ALL\0"]).0, "");
+    assert_eq!(rig.request(&[]), "Q");
+}
+
+#[test]
 fn a_failed_parse_leaves_no_statement() {
     let mut rig = Rig::new();
     rig.request(&["Ps\0wrong\0\0\0", "S"]);
