@@ -7,6 +7,7 @@ from .aws import PASSWORD, client
 from .clocks import far_window
 from .models import Tour
 from .proxies import SUBNETS, credentials
+from .switchovers import deployment_in, settled
 
 INSTANCES, MULTI_AZ, AURORA = "DB instances", "Multi-AZ DB clusters", "Aurora DB clusters"
 OF_AURORA = "DB instances of an Aurora DB cluster"
@@ -78,6 +79,7 @@ RDS_VALUES = {
     "StorageThroughput": 500,
     "TagSpecifications": [{"ResourceType": "auto-backup", "Tags": TAGS}],
     "Tags": TAGS,
+    "UpgradeTargetStorageConfig": False,
     "UseDefaultProcessorFeatures": True,
     "UseLatestRestorableTime": True,
     "VpcSecurityGroupIds": ["sg-1"],
@@ -124,7 +126,6 @@ def tour_groups(call, version):
     call("DeleteEventSubscription", **name)
     call("DescribeEventCategories", SourceType="db-instance")
     call("DescribeCertificates", CertificateIdentifier="quorate-root-g1")
-    call("DescribeGlobalClusters")
     offer = {"Engine": "postgres", "EngineVersion": version}
     call("DescribeDBEngineVersions", **offer, **family)
     call("DescribeOrderableDBInstanceOptions", **offer, Vpc=True, AvailabilityZoneGroup="us-east-1")
@@ -328,6 +329,37 @@ def tour_proxies(call, region):
     call("DeleteDBProxy", **own)
 
 
+def tour_blue_green(call, rds):
+    blue = rds.create("blue", Engine="mariadb", **STORAGE)
+    target = {f"Target{name}": blue[name] for name in ("EngineVersion", "DBInstanceClass", *STORAGE)}
+    target["TargetDBParameterGroupName"] = blue["DBParameterGroups"][0]["DBParameterGroupName"]
+    made = call("CreateBlueGreenDeployment", BlueGreenDeploymentName="own", Source=blue["DBInstanceArn"], **target)
+    own = deployment_in(made)
+    settled(call.api, own, "AVAILABLE")
+    call("SwitchoverBlueGreenDeployment", **own, SwitchoverTimeout=120)
+    settled(call.api, own, "SWITCHOVER_COMPLETED")
+    call("DescribeBlueGreenDeployments", **own)
+    call("DeleteBlueGreenDeployment", **own, DeleteTarget=False)
+    for name in ("blue", "blue-old1"):
+        rds.wait_available(name)
+        rds.delete(name)
+
+
+def tour_global_clusters(call, clusters, version):
+    own, engine = {"GlobalClusterIdentifier": "own"}, {"Engine": clusters.ENGINE, "EngineVersion": version}
+    call("CreateGlobalCluster", **own, **engine)
+    made = call("CreateDBCluster", AURORA, **own, **engine, DBClusterIdentifier="member")
+    arn = made["DBCluster"]["DBClusterArn"]
+    clusters.wait("member", lambda found: found["Status"] == "available", "available")
+    call("ModifyGlobalCluster", **own, NewGlobalClusterIdentifier="own", EngineVersion=version)
+    call("DescribeGlobalClusters", **own)
+    call("RemoveFromGlobalCluster", **own, DbClusterIdentifier=arn)
+    call("DeleteGlobalCluster", **own)
+    call("CreateGlobalCluster", but="DatabaseName", **own, SourceDBClusterIdentifier=arn)
+    call("RemoveFromGlobalCluster", **own, DbClusterIdentifier=arn)
+    clusters.delete("member")
+
+
 def tour_rds(region, rds):
     """A client that has called RDS's actions with all their members. It leaves one cluster of each kind."""
     call, clusters = Tour(region, "rds", RDS_VALUES), Clusters(region)
@@ -340,4 +372,6 @@ def tour_rds(region, rds):
         tour_clusters(call, clusters, version, of)
     tour_cluster_snapshots(call)
     tour_proxies(call, region)
+    tour_blue_green(call, rds)
+    tour_global_clusters(call, clusters, version)
     return call

@@ -116,6 +116,7 @@ fn patterns(line: &str) -> impl Iterator<Item = &str> {
         None => (line, line.contains("\" | \"")),
     };
     let is_pattern = is_pattern && line.starts_with('"');
+    let pattern = pattern.split(" if ").next().unwrap_or(pattern);
     let quoted = pattern.split('"').skip(1).step_by(2);
     quoted.filter(move |name| is_pattern && is_operation(name))
 }
@@ -149,7 +150,7 @@ mod tests {
             names("| \"PromoteA\" | \"DeleteA\" => {"),
             ["PromoteA", "DeleteA"]
         );
-        assert_eq!(names("\"CreateA\" if is_for(context) => x,"), ["CreateA"]);
+        assert_eq!(names("\"CreateA\" if has(\"Member\") => x,"), ["CreateA"]);
         assert!(names("\"ARN\": self.arn(id),").is_empty());
         assert!(names("let a = \"PutItem\" | \"B\";").is_empty());
     }
