@@ -7,12 +7,14 @@ import pytest
 from botocore import xform_name
 
 from harness.access import User, allow, arn, denied, deny, limited
+from harness.aurora import Clusters
 from harness.aws import MASTER, PASSWORD, client, error_of
 from harness.browser import ask, session
 from harness.dynamodb import make_table
 from harness.fis import put_alarm, target, wait
 from harness.poll import until
 from harness.region import ROOT
+from harness.switchovers import add_secondary, deployment_in, settled
 
 pytestmark = pytest.mark.rotates(2, "details of security, beyond the main path")
 
@@ -96,6 +98,40 @@ def test_rds_judges_settings_sources_and_stray_members(region):
     denied(api.restore_db_instance_to_point_in_time, TargetDBInstanceIdentifier="mine", SourceDbiResourceId="db-GONE")
     api.meta.events.register("before-call", lambda params, **_: params["body"].update(DBInstanceIdentifier="prod"))
     assert "not a parameter" in error_of(api.delete_db_cluster, DBClusterIdentifier="mine")[2]
+
+
+def test_a_deployment_is_no_detour_to_its_databases(region, rds):
+    source = rds.create("guarded", Engine="mariadb", Tags=[{"Key": "stage", "Value": "prod"}])["DBInstanceArn"]
+    own = deployment_in(rds.api.create_blue_green_deployment(BlueGreenDeploymentName="next", Source=source))
+    green = settled(rds.api, own, "AVAILABLE")["Target"]
+    by_tag = deny("rds:*", "*", {"StringEquals": {"aws:ResourceTag/stage": "prod"}})
+    for statement in (by_tag, deny("rds:Modify* rds:DeleteDB*", [source, green])):
+        api = User(region, allow("rds:*"), statement).api("rds")
+        assert source in denied(api.switchover_blue_green_deployment, **own)
+        assert green in denied(api.delete_blue_green_deployment, **own, DeleteTarget=True)
+    api = User(region, allow("rds:*", arn("rds", "deployment:*"))).api("rds")
+    api.delete_blue_green_deployment(**own, DeleteTarget=True)
+
+
+def test_a_global_cluster_is_no_detour_to_its_members(make_region):
+    both = make_region(["us-east-1", "eu-west-1"])
+    both.start()
+    clusters, own = Clusters(both), {"GlobalClusterIdentifier": "world"}
+    east = clusters.create("east")["DBClusterArn"]
+    world = clusters.api.create_global_cluster(**own, SourceDBClusterIdentifier=east)["GlobalCluster"]
+    west = add_secondary(both, "eu-west-1", "world", "west")
+    switch = own | {"TargetDbClusterIdentifier": west}
+    for guarded, home in ((east, "us-east-1"), (west, "eu-west-1"), (world["GlobalClusterArn"], "us-east-1")):
+        client(both, name=home).add_tags_to_resource(ResourceName=guarded, Tags=[{"Key": "arn", "Value": guarded}])
+        by_tag = deny("rds:*", "*", {"StringEquals": {"aws:ResourceTag/arn": guarded}})
+        for statement in (by_tag, deny("rds:*", guarded)):
+            api = User(both, allow("rds:*"), statement).api("rds")
+            assert guarded in denied(api.switchover_global_cluster, **switch)
+            assert guarded in denied(api.failover_global_cluster, **switch, AllowDataLoss=True)
+            member = east if guarded == east else west
+            assert guarded in denied(api.remove_from_global_cluster, **own, DbClusterIdentifier=member)
+    User(both, allow("rds:Switch*", [world["GlobalClusterArn"], west])).api("rds").switchover_global_cluster(**switch)
+    both.stop()
 
 
 @pytest.mark.parametrize(("service", "word"), [("rds", "DB"), ("elasticache", "Cache")])

@@ -24,7 +24,7 @@ SEEDS = range(1, len(DENIES) + 1)
 WITHOUT_RESOURCE = words("""
     CreateExperimentTemplate CreateKey DescribeAlarmsForMetric DescribeCacheEngineVersions DescribeCertificates
     DescribeDBEngineVersions DescribeEndpoints DescribeEngineDefaultClusterParameters DescribeEngineDefaultParameters
-    DescribeEventCategories DescribeGlobalClusters DescribeLimits DescribeOptionGroupOptions
+    DescribeEventCategories DescribeLimits DescribeOptionGroupOptions
     DescribeOrderableDBInstanceOptions GenerateRandom GetAction GetCallerIdentity GetMetricData GetMetricStatistics
     GetSessionToken GetTargetResourceType ListActions ListExperimentTemplates ListGlobalTables ListGroups ListKeys
     ListMetrics ListPolicies ListRoles ListSecrets ListTables ListTargetResourceTypes ListUsers ListVirtualMFADevices

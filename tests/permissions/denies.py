@@ -123,7 +123,8 @@ class ByRegion(Deny):
             return Expect.SERVICE
         if call.region == self.form or Trait.SPANS in call.traits:
             return Expect.REFUSAL
-        if call.aim and call.aim.region == self.form:
+        # A global cluster is in no region.
+        if call.aim and call.aim.region == self.form and call.aim.kind != "global":
             return Open.LISTS if Trait.FILTERS in call.traits else Expect.REFUSAL
         # The replica's source and its key are in the denied region.
         return Open.COPY if call.aim and call.aim.kind == "replica" else Expect.SERVICE

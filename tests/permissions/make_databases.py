@@ -2,11 +2,13 @@
 
 from botocore import xform_name
 
+from harness.access import arn
 from harness.aws import MASTER, PASSWORD
 from harness.database import Database
+from harness.switchovers import deployment_in, settled
 
 from .make_small import LOGIN
-from .values import AURORA, CLASS, INSTANCE, SELECT, SUBNETS, TOPIC, proxy_with
+from .values import AURORA, CLASS, INSTANCE, PRIMARY, SELECT, SUBNETS, TOPIC, proxy_with
 
 
 def described(api, noun, name):
@@ -181,3 +183,42 @@ def target_group(site):
     (found,) = site.api("rds").describe_db_proxy_target_groups(DBProxyName=site.of("proxy"))["TargetGroups"]
     site.api("rds").add_tags_to_resource(ResourceName=found["TargetGroupArn"], Tags=site.tags)
     return {"arn": found["TargetGroupArn"]}
+
+
+def blue(site):
+    site.api("rds").create_db_instance(
+        DBInstanceIdentifier=site.name, **INSTANCE, **_encrypted(site), MasterUserPassword=PASSWORD
+    )
+    return {"arn": _available(site, "DBInstance")["DBInstanceArn"]}
+
+
+def deployment(site):
+    """Its source lacks logical replication, so no switchover renames a resource of the check."""
+    api = site.api("rds")
+    asked = {"BlueGreenDeploymentName": site.name, "Source": site.of("blue", "arn", tenant=site.ref.tenant)}
+    # Spare ones share a source, whose last deployment may still be going.
+    busy = (api.exceptions.BlueGreenDeploymentAlreadyExistsFault, api.exceptions.InvalidDBInstanceStateFault)
+    made = site.wait(lambda: api.create_blue_green_deployment(**asked, Tags=site.tags), quiet=busy)
+    name = settled(api, deployment_in(made), "INVALID_CONFIGURATION")["BlueGreenDeploymentIdentifier"]
+    return {"name": name, "arn": arn("rds", f"deployment:{name}")}
+
+
+def global_cluster(site):
+    made = site.api("rds").create_global_cluster(GlobalClusterIdentifier=site.name, **AURORA, Tags=site.tags)
+    return {"arn": made["GlobalCluster"]["GlobalClusterArn"]}
+
+
+def standalone(site):
+    """Unlike `cluster` it has no managed password, so it can join a global cluster."""
+    site.api("rds").create_db_cluster(DBClusterIdentifier=site.name, **PRIMARY, **_encrypted(site))
+    return {"arn": _available(site, "DBCluster")["DBClusterArn"]}
+
+
+def primary(site):
+    """No Deny covers its global cluster."""
+    api, spellings = site.api("rds"), standalone(site) | {"global": f"around-{site.name}"}
+    writer = f"{site.name}-1"
+    api.create_global_cluster(GlobalClusterIdentifier=spellings["global"], SourceDBClusterIdentifier=spellings["arn"])
+    api.create_db_instance(DBInstanceIdentifier=writer, DBClusterIdentifier=site.name, **AURORA, **CLASS)
+    _available(site, "DBInstance", writer)
+    return spellings

@@ -9,7 +9,7 @@ from .calls import BUCKET, EAST, MINE, SPARE, THEIRS, Call, Fresh, Ref, Trait, o
 from .kinds import KINDS
 from .make_tables import import_of
 from .slots import KEY, TABLE
-from .values import SCHEDULE, SCHEMA, UNITS, WRITE_UNITS, proxy_with
+from .values import AURORA, SCHEDULE, SCHEMA, UNITS, WRITE_UNITS, proxy_with
 
 COPIES = Trait.USES_DATA | Trait.SLOW
 _NONE = {"MinCapacity": 0, "MaxCapacity": 1}
@@ -134,6 +134,14 @@ def secret_for_proxy(rng, tenant):
     return Call("rds", operation, EAST, arguments, aim, Trait.USES_DATA)
 
 
+def secondary(_rng, tenant):
+    aim, region = Ref("primary", tenant, EAST, "global"), other(EAST)
+    arguments = {"DBClusterIdentifier": Fresh("cluster"), "GlobalClusterIdentifier": aim, **AURORA}
+    return Call(
+        "rds", "CreateDBCluster", region, arguments | {"KmsKeyId": Ref("key", MINE, region, "arn")}, aim, COPIES
+    )
+
+
 def page(rng, tenant, name):
     aim = Ref(rng.choice(["db", "cluster"]), tenant, EAST)
     question = {"backups": [EAST, aim], "logs": f"{EAST}{rng.choice('abc')}-1", "watch": None}[name]
@@ -153,4 +161,5 @@ NESTED = [
     experiment,
     dynamic_reference,
     secret_for_proxy,
+    secondary,
 ]

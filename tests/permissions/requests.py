@@ -19,7 +19,7 @@ _DESTROYS = re.compile(
 _COPIES = re.compile(r"Restore(?!Secret)|Copy|Export|Create\w+ReadReplica|Start\w+Replication")
 _USES_DATA = words("""
     GetRecords GetSecretValue PutSecretValue UpdateSecret secretArn ReplicationSourceIdentifier SnapshotArnsToRestore
-    CreateCacheCluster.SnapshotName CreateReplicationGroup.SnapshotName
+    CreateCacheCluster.SnapshotName CreateReplicationGroup.SnapshotName CreateBlueGreenDeployment.Source
     CreateReplicationGroup.ServerlessCacheSnapshotName CreateEventSourceMapping EnableKinesisStreamingDestination
 """)
 _SLOW = re.compile(r"RestoreTable|ExportTable|Reboot|Failover|TestFailover|St(op|art)DB|Create\w*Snapshot")

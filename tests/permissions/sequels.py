@@ -5,6 +5,7 @@ Each function gets the running sequence, and the arguments and the answer of the
 
 from harness.dynamodb import wait_active, wait_gone
 from harness.poll import until
+from harness.switchovers import deployment_in
 
 from .calls import THEIRS, Fresh, Trait
 from .make_caches import available
@@ -108,6 +109,17 @@ def stopped(noun):
     return start
 
 
+def green_created(run, _, answer):
+    run.then("DeleteBlueGreenDeployment", deployment_in(answer) | {"DeleteTarget": True})
+
+
+def joined(run, asked, _):
+    name = asked.get("GlobalClusterIdentifier")
+    cluster = asked.get("DBClusterIdentifier") or asked.get("SourceDBClusterIdentifier")
+    if name and cluster:
+        run.then("RemoveFromGlobalCluster", {"GlobalClusterIdentifier": name, "DbClusterIdentifier": cluster})
+
+
 def replicas_added(run, asked, _):
     named = {"ReplicationGroupId": asked["ReplicationGroupId"]}
     until(lambda: available(run.admin(), "ReplicationGroup", **named), READY_S, "the group has its replica")
@@ -149,6 +161,8 @@ SEQUELS = by_word(
         "StartExperiment": started,
         "StopDBInstance": stopped("DBInstance"),
         "StopDBCluster": stopped("DBCluster"),
+        "CreateBlueGreenDeployment": green_created,
+        "CreateDBCluster CreateGlobalCluster": joined,
         "IncreaseReplicaCount": replicas_added,
         "CreatePolicy": policy_created,
         "CreateUser": undone_by("DeleteUser"),

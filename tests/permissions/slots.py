@@ -113,7 +113,7 @@ _SLOTS = {
         "CreateAlias.AliasName": Slot(("alias",), (), is_new=True),
     },
     "rds": {
-        "ResourceName": by("arn", *_OF_RDS.split(), "proxy", "proxy-endpoint", "target-group"),
+        "ResourceName": by("arn", *_OF_RDS.split(), "proxy", "proxy-endpoint", "target-group", "deployment", "global"),
         "ResourceIdentifier ReplicationSourceIdentifier": by("arn", "cluster", "db"),
         "ResourceArn": by("arn", "cluster"),
         "DBInstanceIdentifier": named("db", "writer"),
@@ -135,6 +135,15 @@ _SLOTS = {
         "SubscriptionName": named("es"),
         "DBProxyName": Slot(("proxy",), ("name", "capitals")),
         "DBProxyEndpointName": Slot(("proxy-endpoint",), ("name", "capitals")),
+        "BlueGreenDeploymentIdentifier": Slot(("deployment",), ("name", "capitals")),
+        "BlueGreenDeploymentName": Slot(("deployment",), (), is_new=True),
+        "CreateBlueGreenDeployment.Source": by("arn", "db", "cluster"),
+        "TargetDBParameterGroupName": named("pg"),
+        "TargetDBClusterParameterGroupName": named("cluster-pg"),
+        "GlobalClusterIdentifier": named("global"),
+        "CreateGlobalCluster.GlobalClusterIdentifier": new("global"),
+        "CreateGlobalCluster.SourceDBClusterIdentifier": named("standalone"),
+        "DbClusterIdentifier TargetDbClusterIdentifier": named("standalone"),
         "DBInstanceIdentifiers": named("db"),
         "DBClusterIdentifiers": named("cluster"),
         "KmsKeyId MasterUserSecretKmsKeyId": KEY,
@@ -215,7 +224,7 @@ NO_SLOTS = words(
     ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName FinalDBSnapshotIdentifier
     FinalSnapshotIdentifier FinalSnapshotName NewDBClusterIdentifier NewDBInstanceIdentifier NewGroupName NewUserName
     RoleSessionName CreateChangeSet.ChangeSetName ExportName LogicalResourceId NewDBProxyName NewDBProxyEndpointName
-    NewName """
+    NewName NewGlobalClusterIdentifier """
     # Words.
     """ActionNames AttributeName CallerArn CharacterSetName EngineName ExpressionAttributeNames ExternalId FeatureName
     GetAction.id MetricName NcharCharacterSetName PolicyArns RegionName ResourceArns ServiceName SourceIdentifier
@@ -223,7 +232,7 @@ NO_SLOTS = words(
     # Roles and keys that are only stored, and resources that Quorate does not have.
     """AwsBackupRecoveryPointArn CACertificateIdentifier CacheSecurityGroupNames CertificateIdentifier
     ChildrenOfAlarmName CrossAccountPrimaryARN CustomKeyStoreId DBCapacityReservationIdentifier DBSystemId
-    DomainAuthSecretArn DomainIAMRoleName ExternalSecretRotationRoleArn GlobalClusterIdentifier
+    DomainAuthSecretArn DomainIAMRoleName ExternalSecretRotationRoleArn
     GlobalReplicationGroupId GlobalTableSourceArn MonitoringRoleArn NotificationTopicArn ParentsOfAlarmName
     PerformanceInsightsKMSKeyId PreferredOutpostArn PreferredOutpostArns RoleARN RoleArn roleArn RotationLambdaARN
     S3BucketName S3SseKmsKeyId SecurityGroupIds SnapshotArns SnsTopicArn SubnetIds TdeCredentialArn

@@ -30,6 +30,7 @@ MAPPING = {"StartingPosition": "LATEST", "Enabled": False}
 CLASS = {"DBInstanceClass": "db.t3.micro"}
 INSTANCE = {**CLASS, "Engine": "postgres", "AllocatedStorage": 20, "MasterUsername": MASTER}
 AURORA = {"Engine": "aurora-postgresql"}
+PRIMARY = {**AURORA, "MasterUsername": MASTER, "MasterUserPassword": PASSWORD}
 CACHE = {"Engine": "redis", "CacheNodeType": "cache.t3.micro"}
 CACHE_USER = {"Engine": "redis", "UserName": "jane", "AccessString": "on ~* +get", "NoPasswordRequired": True}
 SCHEMA = {
@@ -183,7 +184,10 @@ _EXTRAS = {
         },
         "CreateDBInstance.DBClusterIdentifier": {**CLASS, **AURORA},
         "CreateDBCluster.ReplicationSourceIdentifier RestoreDBClusterFromSnapshot": AURORA,
+        "CreateDBCluster.GlobalClusterIdentifier": PRIMARY,
+        "CreateGlobalCluster.GlobalClusterIdentifier": AURORA,
         "CreateDBProxy": proxy_with(Ref("secret", MINE, EAST, "arn")),
+        "DeleteBlueGreenDeployment": {"DeleteTarget": True},
         "DeleteDBInstance DeleteDBCluster": {"SkipFinalSnapshot": True},
         "DescribeDBParameters DescribeDBClusterParameters": {"Source": "user"},
         "DescribeEvents": {"SourceType": "db-instance"},

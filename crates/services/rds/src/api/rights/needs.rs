@@ -14,6 +14,8 @@ use super::rules::{self, Kind, Use};
 use crate::api::model::{Op, member as m};
 use crate::api::proxy::proxies::SECRETS_MAX;
 use crate::api::{Context, Result, invalid, tags};
+use crate::blue_green::{Pair, Side};
+use crate::global::GlobalCluster;
 use crate::model::{Following, Instance};
 use crate::proxies::Proxy;
 
@@ -70,6 +72,14 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
     };
     for (used, name) in mentioned {
         match used {
+            Use::Global => gathered.add_global(name).await?,
+            Use::GlobalMember => gathered.add_member(name).await?,
+            Use::Plain(_)
+                if action.signature().has(m::ResourceName)
+                    && name.starts_with(&GlobalCluster::arn(context.account, "")) =>
+            {
+                gathered.add_global(name).await?
+            }
             Use::Plain(kind) => gathered.add(action, kind, name, Lookup::Resource).await?,
             Use::Source(kind) => gathered.add(action, kind, name, Lookup::Data).await?,
             Use::Creates(kind, other) => gathered.add(other, kind, name, Lookup::Resource).await?,
@@ -79,6 +89,7 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
     }
     gathered.add_deny_only().await?;
     gathered.add_proxy_parts().await?;
+    gathered.add_sides().await?;
     gathered.add_keys_and_secret()?;
     gathered.finish()
 }
@@ -247,6 +258,114 @@ impl Gathered<'_> {
                 if let Some(name) = name {
                     self.add(self.action, kind, name, Lookup::Resource).await?;
                 }
+            }
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// A new secondary copies the primary, and a switchover demotes it.
+    async fn add_global(&mut self, name: &str) -> Result<()> {
+        let context = self.context;
+        let found = GlobalCluster::named(
+            context.catalog().current_view().await?,
+            &context.region.name,
+            name,
+        )?
+        .map(|it| it.record);
+        let name = found
+            .as_ref()
+            .map_or(name, |it| it.name.as_str())
+            .to_ascii_lowercase();
+        let tags = found
+            .iter()
+            .flat_map(|it| &it.tags)
+            .map(|tag| (&tag.key, &tag.value));
+        self.own.push(
+            Need::new(
+                format!("rds:{}", self.action.name()),
+                GlobalCluster::arn(context.account, &name),
+            )
+            .resource_tags(tags),
+        );
+        let Some(primary) = found.and_then(|it| it.member_arn(context.account, &it.home)) else {
+            return Ok(());
+        };
+        let first = self.own.len();
+        match self.action {
+            Op::CreateDBCluster => {
+                return self
+                    .add(self.action, Kind::Cluster, &primary, Lookup::Data)
+                    .await;
+            }
+            // The primary's region may be lost, so it is not asked for tags.
+            Op::FailoverGlobalCluster if context.params.flag(m::AllowDataLoss)? => {
+                self.add(self.action, Kind::Cluster, &primary, Lookup::Resource)
+                    .await?
+            }
+            Op::FailoverGlobalCluster | Op::SwitchoverGlobalCluster => {
+                self.add_member(&primary).await?
+            }
+            _ => {}
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// Its region is asked only if the caller's policies may read tags.
+    async fn add_member(&mut self, name: &str) -> Result<()> {
+        let arn = self.locate(Kind::Cluster, name)?;
+        if arn.region == self.context.region.name {
+            return self
+                .add(self.action, Kind::Cluster, name, Lookup::Resource)
+                .await;
+        }
+        let need = on(self.action, &arn).in_resource_region().via("rds");
+        self.own.push(if self.depth == Depth::Keys {
+            need.looked_up(Lookup::Resource)
+        } else {
+            need
+        });
+        Ok(())
+    }
+
+    /// A switchover renames both sides, and `DeleteTarget` deletes the green one. A Deny of these steps holds.
+    async fn add_sides(&mut self) -> Result<()> {
+        let context = self.context;
+        let (of_instance, of_cluster, changes_blue) = match self.action {
+            Op::SwitchoverBlueGreenDeployment => (Op::ModifyDBInstance, Op::ModifyDBCluster, true),
+            Op::DeleteBlueGreenDeployment if context.params.flag(m::DeleteTarget)? => {
+                (Op::DeleteDBInstance, Op::DeleteDBCluster, false)
+            }
+            _ => return Ok(()),
+        };
+        let id = context
+            .params
+            .text(m::BlueGreenDeploymentIdentifier)
+            .unwrap_or_default();
+        let Some(stored) = context.read(&id.to_ascii_lowercase()).await? else {
+            return Ok(());
+        };
+        let view = context.catalog().view();
+        let pair = Pair::read(view, stored)?;
+        let first = self.own.len();
+        for side in [pair.blue.filter(|_| changes_blue), pair.green]
+            .into_iter()
+            .flatten()
+        {
+            let (action, kind) = match side {
+                Side::Instance(_) => (of_instance, Kind::Db),
+                Side::Cluster(_) => (of_cluster, Kind::Cluster),
+            };
+            self.add(action, kind, side.name(), Lookup::Resource)
+                .await?;
+            for name in side.parts(view)? {
+                self.add(of_instance, Kind::Db, &name, Lookup::Resource)
+                    .await?;
             }
         }
         self.own[first..]

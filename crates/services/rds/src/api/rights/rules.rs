@@ -99,6 +99,10 @@ pub(super) enum Use {
     Creates(Kind, Op),
     /// Automated backups, by their ARN or by a resource id.
     Backups,
+    /// A global cluster, whose ARN has no region.
+    Global,
+    /// A cluster of a global cluster, in any region.
+    GlobalMember,
     /// A role that is passed to RDS.
     Role,
 }
@@ -155,30 +159,26 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::CreateDBInstanceReadReplica => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::SourceDBInstanceIdentifier, Source(Db)),
             (m::SourceDBClusterIdentifier, Source(Cluster))],
         Op::DescribeDBInstances | Op::RebootDBInstance | Op::StartDBInstance | Op::PromoteReadReplica | Op::RemoveRoleFromDBInstance
-            | Op::DescribeDBLogFiles | Op::DownloadDBLogFilePortion | Op::DescribeDBInstanceAutomatedBackups
-            => vec![(m::DBInstanceIdentifier, Plain(Db))],
+            | Op::DescribeDBLogFiles | Op::DownloadDBLogFilePortion | Op::DescribeDBInstanceAutomatedBackups => vec![(m::DBInstanceIdentifier, Plain(Db))],
         Op::ModifyDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::NewDBInstanceIdentifier, Plain(Db))],
-        Op::StopDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)),
-            (m::DBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
-        Op::DeleteDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)),
-            (m::FinalDBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
+        Op::StopDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
+        Op::DeleteDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::FinalDBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
         Op::RestoreDBInstanceFromDBSnapshot => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Source(Snapshot)),
             (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
         Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role)],
         Op::DeleteDBInstanceAutomatedBackup => vec![(m::DbiResourceId, Backups)],
         Op::RestoreDBInstanceToPointInTime => vec![(m::TargetDBInstanceIdentifier, Plain(Db)),
-            (m::SourceDBInstanceIdentifier, Source(Db)), (m::SourceDbiResourceId, Backups),
-            (m::SourceDBInstanceAutomatedBackupsArn, Backups)],
+            (m::SourceDBInstanceIdentifier, Source(Db)), (m::SourceDbiResourceId, Backups), (m::SourceDBInstanceAutomatedBackupsArn, Backups)],
         Op::StartDBInstanceAutomatedBackupsReplication => vec![(m::SourceDBInstanceArn, Source(Db))],
         Op::StopDBInstanceAutomatedBackupsReplication => vec![(m::SourceDBInstanceArn, Plain(Db))],
         Op::CreateDBSnapshot => vec![(m::DBSnapshotIdentifier, Plain(Snapshot)), (m::DBInstanceIdentifier, Plain(Db))],
         Op::DescribeDBSnapshots | Op::DeleteDBSnapshot | Op::ModifyDBSnapshot | Op::DescribeDBSnapshotAttributes
             | Op::ModifyDBSnapshotAttribute => vec![(m::DBSnapshotIdentifier, Plain(Snapshot))],
         Op::CopyDBSnapshot => vec![(m::TargetDBSnapshotIdentifier, Plain(Snapshot)), (m::SourceDBSnapshotIdentifier, Source(Snapshot))],
-        Op::CreateDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::ReplicationSourceIdentifier, Source(Db))],
+        Op::CreateDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::ReplicationSourceIdentifier, Source(Db)),
+            (m::GlobalClusterIdentifier, Global)],
         Op::DescribeDBClusters | Op::FailoverDBCluster | Op::StopDBCluster | Op::StartDBCluster | Op::RebootDBCluster
-            | Op::PromoteReadReplicaDBCluster | Op::RemoveRoleFromDBCluster | Op::DescribeDBClusterEndpoints
-            => vec![(m::DBClusterIdentifier, Plain(Cluster))],
+            | Op::PromoteReadReplicaDBCluster | Op::RemoveRoleFromDBCluster | Op::DescribeDBClusterEndpoints => vec![(m::DBClusterIdentifier, Plain(Cluster))],
         Op::ModifyDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::NewDBClusterIdentifier, Plain(Cluster)),
             (m::DBInstanceParameterGroupName, Plain(Parameters))],
         Op::DeleteDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)),
@@ -188,13 +188,10 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
             (m::SnapshotIdentifier, Source(ClusterSnapshot)), (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
         Op::RestoreDBClusterToPointInTime => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::SourceDBClusterIdentifier, Source(Cluster)), (m::SourceDbClusterResourceId, Backups)],
-        Op::EnableHttpEndpoint | Op::DisableHttpEndpoint | Op::StartActivityStream | Op::StopActivityStream
-            => vec![(m::ResourceArn, Plain(Cluster))],
-        Op::CreateDBClusterEndpoint => vec![(m::DBClusterEndpointIdentifier, Plain(Endpoint)),
-            (m::DBClusterIdentifier, Plain(Cluster))],
+        Op::EnableHttpEndpoint | Op::DisableHttpEndpoint | Op::StartActivityStream | Op::StopActivityStream => vec![(m::ResourceArn, Plain(Cluster))],
+        Op::CreateDBClusterEndpoint => vec![(m::DBClusterEndpointIdentifier, Plain(Endpoint)), (m::DBClusterIdentifier, Plain(Cluster))],
         Op::ModifyDBClusterEndpoint | Op::DeleteDBClusterEndpoint => vec![(m::DBClusterEndpointIdentifier, Plain(Endpoint))],
-        Op::CreateDBClusterSnapshot => vec![(m::DBClusterSnapshotIdentifier, Plain(ClusterSnapshot)),
-            (m::DBClusterIdentifier, Plain(Cluster))],
+        Op::CreateDBClusterSnapshot => vec![(m::DBClusterSnapshotIdentifier, Plain(ClusterSnapshot)), (m::DBClusterIdentifier, Plain(Cluster))],
         Op::DescribeDBClusterSnapshots | Op::DeleteDBClusterSnapshot | Op::DescribeDBClusterSnapshotAttributes
             | Op::ModifyDBClusterSnapshotAttribute => vec![(m::DBClusterSnapshotIdentifier, Plain(ClusterSnapshot))],
         Op::CopyDBClusterSnapshot => vec![(m::TargetDBClusterSnapshotIdentifier, Plain(ClusterSnapshot)),
@@ -203,18 +200,15 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
             => vec![(m::DBSubnetGroupName, Plain(SubnetGroup))],
         Op::CreateDBParameterGroup | Op::DescribeDBParameterGroups | Op::DescribeDBParameters | Op::ModifyDBParameterGroup
             | Op::ResetDBParameterGroup | Op::DeleteDBParameterGroup => vec![(m::DBParameterGroupName, Plain(Parameters))],
-        Op::CopyDBParameterGroup => vec![(m::TargetDBParameterGroupIdentifier, Plain(Parameters)),
-            (m::SourceDBParameterGroupIdentifier, Plain(Parameters))],
+        Op::CopyDBParameterGroup => vec![(m::TargetDBParameterGroupIdentifier, Plain(Parameters)), (m::SourceDBParameterGroupIdentifier, Plain(Parameters))],
         Op::CreateDBClusterParameterGroup | Op::DescribeDBClusterParameterGroups | Op::DescribeDBClusterParameters
             | Op::ModifyDBClusterParameterGroup | Op::ResetDBClusterParameterGroup | Op::DeleteDBClusterParameterGroup
             => vec![(m::DBClusterParameterGroupName, Plain(ClusterParameters))],
         Op::CopyDBClusterParameterGroup => vec![(m::TargetDBClusterParameterGroupIdentifier, Plain(ClusterParameters)),
             (m::SourceDBClusterParameterGroupIdentifier, Plain(ClusterParameters))],
-        Op::CreateOptionGroup | Op::DescribeOptionGroups | Op::ModifyOptionGroup | Op::DeleteOptionGroup
-            => vec![(m::OptionGroupName, Plain(Options))],
+        Op::CreateOptionGroup | Op::DescribeOptionGroups | Op::ModifyOptionGroup | Op::DeleteOptionGroup => vec![(m::OptionGroupName, Plain(Options))],
         Op::CreateEventSubscription | Op::DescribeEventSubscriptions | Op::ModifyEventSubscription | Op::DeleteEventSubscription
-            | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription
-            => vec![(m::SubscriptionName, Plain(Subscription))],
+            | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription => vec![(m::SubscriptionName, Plain(Subscription))],
         Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role)],
         Op::DescribeDBProxies | Op::DeleteDBProxy => vec![(m::DBProxyName, Plain(Proxy))],
         Op::CreateDBProxyEndpoint | Op::DescribeDBProxyEndpoints => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint)), (m::DBProxyName, Plain(Proxy))],
@@ -223,11 +217,15 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         | Op::DeregisterDBProxyTargets => vec![(m::DBProxyName, Plain(TargetGroup))],
         Op::CreateBlueGreenDeployment => vec![(m::BlueGreenDeploymentName, Plain(Deployment)), (m::Source, Source(Db)), (m::TargetDBParameterGroupName, Plain(Parameters)), (m::TargetDBClusterParameterGroupName, Plain(ClusterParameters))],
         Op::DescribeBlueGreenDeployments | Op::SwitchoverBlueGreenDeployment | Op::DeleteBlueGreenDeployment => vec![(m::BlueGreenDeploymentIdentifier, Plain(Deployment))],
-        Op::CreateGlobalCluster | Op::ModifyGlobalCluster | Op::DeleteGlobalCluster | Op::RemoveFromGlobalCluster | Op::SwitchoverGlobalCluster | Op::FailoverGlobalCluster => vec![],
+        Op::CreateGlobalCluster => vec![(m::GlobalClusterIdentifier, Global), (m::SourceDBClusterIdentifier, Plain(Cluster))],
+        Op::DescribeGlobalClusters | Op::DeleteGlobalCluster => vec![(m::GlobalClusterIdentifier, Global)],
+        Op::ModifyGlobalCluster => vec![(m::GlobalClusterIdentifier, Global), (m::NewGlobalClusterIdentifier, Global)],
+        Op::RemoveFromGlobalCluster => vec![(m::GlobalClusterIdentifier, Global), (m::DbClusterIdentifier, GlobalMember)],
+        Op::SwitchoverGlobalCluster | Op::FailoverGlobalCluster => vec![(m::GlobalClusterIdentifier, Global), (m::TargetDbClusterIdentifier, GlobalMember)],
         Op::AddTagsToResource | Op::RemoveTagsFromResource | Op::ListTagsForResource => vec![(m::ResourceName, Plain(Db))],
         Op::DescribePendingMaintenanceActions | Op::ApplyPendingMaintenanceAction => vec![(m::ResourceIdentifier, Plain(Db))],
         Op::DescribeEngineDefaultParameters | Op::DescribeEngineDefaultClusterParameters | Op::DescribeOptionGroupOptions
             | Op::DescribeCertificates | Op::DescribeDBEngineVersions | Op::DescribeOrderableDBInstanceOptions | Op::DescribeEvents
-            | Op::DescribeEventCategories | Op::DescribeGlobalClusters => vec![],
+            | Op::DescribeEventCategories => vec![],
     }
 }
