@@ -488,3 +488,46 @@ def test_a_proxy_is_created_changed_rolled_back_and_deleted(region, rds):
     for name in ("former", "latter"):
         rds.wait_available(name)
         rds.delete(name)
+
+
+def aurora(name, **properties):
+    engine = {"Engine": "aurora-postgresql"}
+    cluster = resource("RDS::DBCluster", DBClusterIdentifier=name, **engine, **properties)
+    writer = resource("RDS::DBInstance", DBClusterIdentifier=get("Cluster"), DBInstanceClass="db.t3.medium", **engine)
+    return {"Cluster": cluster | {"DeletionPolicy": "Delete"}, "Writer": writer}
+
+
+@pytest.mark.parametrize("has_source", [True, False], ids=["from-a-source", "empty"])
+def test_a_global_cluster_gains_and_loses_a_region(make_region, has_source):
+    both = make_region(["us-east-1", "eu-west-1"])
+    both.start()
+    east, west = (Stack(both, "shop", client(both, "cloudformation", name)) for name in both.names)
+    api, own = client(both), {"GlobalClusterIdentifier": "world"}
+
+    def members():
+        (found,) = api.describe_global_clusters()["GlobalClusters"]
+        return {it["DBClusterArn"].rpartition(":")[2]: it["IsWriter"] for it in found["GlobalClusterMembers"]}
+
+    origin = {"SourceDBClusterIdentifier": get("Cluster")} if has_source else {"Engine": "aurora-postgresql"}
+    joins = {} if has_source else {"GlobalClusterIdentifier": get("Global")}
+    first = aurora("east", MasterUsername="app", MasterUserPassword="correct-horse-9", **joins)
+    east.deploy(first | {"Global": resource("RDS::GlobalCluster", **own, **origin, DeletionProtection=True)})
+    first["Global"] = resource("RDS::GlobalCluster", **own, **origin, Tags=[{"Key": "reach", "Value": "far"}])
+    east.deploy(body(first, {"Endpoint": get("Global.GlobalEndpoint.Address")}))
+    (world,) = api.describe_global_clusters()["GlobalClusters"]
+    assert east.outputs() == {"Endpoint": world["Endpoint"]} and not world["DeletionProtection"]
+    tagged = client(both, "resourcegroupstaggingapi").get_resources(TagFilters=[{"Key": "reach"}])
+    assert [it["ResourceARN"] for it in tagged["ResourceTagMappingList"]] == [world["GlobalClusterArn"]]
+
+    west.deploy(aurora("west", **own))
+    west.deploy(aurora("west") | {"Bad": failing("Cluster")}, "UPDATE_ROLLBACK_COMPLETE")
+    assert members() == {"east": True, "west": False}
+    if has_source:
+        west.deploy(aurora("west"))
+        assert members() == {"east": True}
+        assert "cannot set or change" in west.deploy(aurora("west", **own), "UPDATE_ROLLBACK_COMPLETE")
+    west.delete()
+    assert members() == {"east": True}
+    east.delete()
+    assert api.describe_global_clusters()["GlobalClusters"] == api.describe_db_clusters()["DBClusters"] == []
+    both.stop()

@@ -40,6 +40,7 @@ const RDS: Source = Source {
         ("DescribeDBClusterParameterGroups", "DBClusterParameterGroups.DBClusterParameterGroupArn"),
         ("DescribeDBProxies", "DBProxies.DBProxyArn"),
         ("DescribeDBProxyEndpoints", "DBProxyEndpoints.DBProxyEndpointArn"),
+        ("DescribeGlobalClusters", "GlobalClusters.GlobalClusterArn"),
         ("DescribeDBSubnetGroups", "DBSubnetGroups.DBSubnetGroupArn"),
         ("DescribeOptionGroups", "OptionGroupsList.OptionGroupArn"),
         ("DescribeEventSubscriptions", "EventSubscriptionsList.EventSubscriptionArn"),

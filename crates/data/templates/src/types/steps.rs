@@ -148,8 +148,15 @@ impl ResourceType {
                         .decrease
                         .as_ref()
                         .filter(|_| number(new) < old.and_then(number))
-                        .unwrap_or(&part.set);
-                    return Ok(Some(step(part, Some(call), new, true)));
+                        .or(part.set.as_ref());
+                    if call.is_none() {
+                        bail!(
+                            "Quorate cannot set or change {} of this {}.",
+                            part.setting,
+                            self.kind
+                        );
+                    }
+                    return Ok(Some(step(part, call, new, true)));
                 }
             }
         }

@@ -123,7 +123,8 @@ pub(super) struct Part {
     pub(super) setting: String,
     /// For a list, the field that identifies an item; empty if the items are scalars.
     pub(super) each: Option<String>,
-    pub(super) set: Call,
+    /// None if only a creation can set it.
+    pub(super) set: Option<Call>,
     /// In place of `set`, for a smaller number.
     pub(super) decrease: Option<Call>,
     pub(super) unset: Option<Call>,

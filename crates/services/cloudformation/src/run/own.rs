@@ -150,6 +150,12 @@ impl Job<'_> {
             Some(found) if found["DeletionProtectionEnabled"] == true => {
                 return Err(failed("The table is protected against deletion."));
             }
+            Some(found)
+                if text(&found, "DeletionProtection") == "true"
+                    && own.detached(&resource.applied) != resource.applied =>
+            {
+                return Err(failed("The cluster is protected against deletion."));
+            }
             _ => {}
         }
         resource.wanted = own.detached(&resource.applied);
@@ -271,8 +277,14 @@ impl Job<'_> {
                     let is_done = if is_creation {
                         is_repeated && self.describe(own, resource).await?.is_some()
                     } else {
-                        says(&error, &["no modifications", "will not change"])
-                            || (error.is_not_found() && (removes || is_repeated))
+                        says(
+                            &error,
+                            &[
+                                "no modifications",
+                                "will not change",
+                                "not found in global cluster",
+                            ],
+                        ) || (error.is_not_found() && (removes || is_repeated))
                             || (is_repeated && says(&error, &["already"]))
                     };
                     if !is_done {
