@@ -23,6 +23,7 @@ from harness.dynamodb import dynamodb, items_of, make_table, put, wait_active
 from harness.mysql import MysqlDatabase
 from harness.poll import until
 from harness.proxies import Proxy
+from harness.switchovers import add_secondary, deployment_in, settled, wait_primary
 from harness.terraform import terraform_in
 
 LAPTOP = {"viewport": {"width": 1280, "height": 800}, "timezone_id": "Asia/Seoul"}
@@ -417,3 +418,46 @@ def test_a_proxy_shows_its_target_and_is_changed_and_deleted(page, region, rds):
     delete(page, "pooler")
     assert rds.api.describe_db_proxies()["DBProxies"] == []
     rds.delete("behind")
+
+
+def test_a_deployment_shows_its_sides_and_is_switched_over_and_deleted(page, rds):
+    source = rds.create("stock", Engine="mariadb")["DBInstanceArn"]
+    made = rds.api.create_blue_green_deployment(
+        BlueGreenDeploymentName="bigger", Source=source, TargetDBInstanceClass="db.t3.small"
+    )
+    settled(rds.api, deployment_in(made), "AVAILABLE")
+    expect(page.get_by_role("row").filter(has_text="bigger")).to_contain_text("RDS: blue/green deployment")
+    go(page, "bigger")
+    expect(panel(page, "Members").get_by_role("row", name="stock stock-green-")).to_be_visible()
+    go(page, "Change")
+    task(page, "Set a tag…", {"Key": "team", "Value": "shop"})
+    task(page, "Switch over: bigger")
+    found = settled(rds.api, deployment_in(made), "SWITCHOVER_COMPLETED")
+    assert found["TagList"] == [{"Key": "team", "Value": "shop"}]
+    assert rds.describe("stock")["DBInstanceClass"] == "db.t3.small"
+    expect(page.get_by_role("button", name="Switch over")).to_have_count(0)
+    delete(page, "bigger")
+    for name in ("stock", "stock-old1"):
+        rds.wait_available(name)
+        rds.delete(name)
+
+
+@needs_fuse
+def test_a_global_cluster_shows_its_members_and_is_switched_over(browser, make_region):
+    both = make_region(["us-east-1", "eu-west-1"])
+    both.start()
+    clusters = Clusters(both)
+    source = clusters.create("east")["DBClusterArn"]
+    clusters.api.create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier=source)
+    west = add_secondary(both, "eu-west-1", "world", "west")
+    with tab(browser, **LAPTOP) as page:
+        page.goto(link(both))
+        go(page, "Resources", "world")
+        expect(panel(page, "Members").get_by_role("row", name="west eu-west-1 Secondary")).to_be_visible()
+        go(page, "Change")
+        task(page, "Switch over: world", {"New primary": "eu-west-1"})
+        wait_primary(clusters.api, "world", west)
+        go(page, "Overview")
+        expect(panel(page, "Members").get_by_role("row", name="west eu-west-1 Primary")).to_be_visible()
+        go(page, "west")
+        expect(page.get_by_role("main")).to_contain_text("Aurora: DB cluster · eu-west-1")

@@ -22,6 +22,8 @@ const FILES: &[(&str, &str)] = &files![
     "kinds/cache.js",
     "kinds/cluster.js",
     "kinds/database.js",
+    "kinds/deployment.js",
+    "kinds/global.js",
     "kinds/instance.js",
     "kinds/kinds.js",
     "kinds/proxy.js",

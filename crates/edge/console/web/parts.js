@@ -1,7 +1,7 @@
 // The building blocks of pages.
 
 import { button, h, table } from "./dom.js";
-import { announce, attempt, redraw } from "./state.js";
+import { announce, attempt, redraw, regionNames } from "./state.js";
 import { language, t } from "./words.js";
 
 /** @typedef {import("./dom.js").Child} Child */
@@ -22,9 +22,9 @@ export const row = (...children) => h("div", { class: "row" }, ...children);
 
 /** @type {(status: string) => HTMLElement} */
 export function badge(status) {
-  const tone = /^(available|active|ok)$/i.test(status)
+  const tone = /^(available|active|ok|connected|(switchover_)?completed)$/i.test(status)
     ? "good"
-    : /alarm|fail|full|inaccessible|incompatible|unavailable/i.test(status)
+    : /alarm|fail|full|inaccessible|incompatible|invalid|unavailable/i.test(status)
       ? "bad"
       : "busy";
   return h("span", { class: `badge ${tone}` }, status);
@@ -47,8 +47,15 @@ export const dateTime = (moment) => (moment ? new Date(moment).toLocaleString("s
 /** @type {(...path: string[]) => string} */
 export const href = (...path) => `#${path.map(encodeURIComponent).join("/")}`;
 
-/** @type {(region: string, kind: string, id: string) => HTMLElement} */
-export const resourceLink = (region, kind, id) => h("a", { href: href("resources", region, kind, id) }, id);
+/** @type {(region: string, kind: string, id: string, name?: string) => HTMLElement} */
+export const resourceLink = (region, kind, id, name) =>
+  h("a", { href: href("resources", region, kind, id) }, name ?? id);
+
+/** @param {string} arn Of a DB instance or an Aurora cluster. Only this gateway's regions have pages. */
+export function arnLink(arn) {
+  const [region, , kind, id] = arn.split(":").slice(3);
+  return regionNames().includes(region) ? resourceLink(region, kind === "db" ? "instance" : "aurora", id) : id;
+}
 
 /** @type {(all: Record<string, {title: string}>, current: string, ...path: string[]) => HTMLElement} */
 export const tabs = (all, current, ...path) =>

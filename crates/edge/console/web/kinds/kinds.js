@@ -3,6 +3,8 @@
 import { t } from "../words.js";
 import { describeCacheCluster, describeGroup, describeServerless } from "./cache.js";
 import { describeCluster } from "./cluster.js";
+import { describeDeployment } from "./deployment.js";
+import { describeGlobal } from "./global.js";
 import { describeInstance } from "./instance.js";
 import { describeProxy } from "./proxy.js";
 import { describeTable } from "./table.js";
@@ -20,7 +22,7 @@ import { describeTable } from "./table.js";
  * @property {string} status
  * @property {string} engine
  * @property {import("../dom.js").Leaf[][]} facts
- * @property {string} dimension The name under which CloudWatch knows it.
+ * @property {string} [dimension] The name under which CloudWatch knows it.
  * @property {(Task | false)[]} changes
  * @property {Task} remove
  * @property {() => HTMLElement[]} [panels] The overview shows them in place of copies and events.
@@ -45,6 +47,12 @@ export const KINDS = {
   "multi-az-cluster": { title: t("RDS: Multi-AZ DB cluster"), describe: describeCluster },
   "aurora": { title: t("Aurora: DB cluster"), describe: describeCluster },
   "proxy": { title: t("RDS: DB proxy"), describe: describeProxy, onlyTabs: ["overview", "change", "monitoring"] },
+  "blue-green": {
+    title: t("RDS: blue/green deployment"),
+    describe: describeDeployment,
+    onlyTabs: ["overview", "change"],
+  },
+  "global-cluster": { title: t("Aurora: global cluster"), describe: describeGlobal, onlyTabs: ["overview", "change"] },
   "table": { title: t("DynamoDB: table"), describe: describeTable },
   "replication-group": { title: t("ElastiCache: Redis or Valkey"), describe: describeGroup },
   "cache-cluster": { title: t("ElastiCache: single node"), describe: describeCacheCluster },

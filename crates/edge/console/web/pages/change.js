@@ -69,7 +69,7 @@ export function changeTab(subject, region) {
   const rows = subject.changes.flatMap((task) => (task ? [[taskButton(region, task, subject.id), task.note]] : []));
   return [
     pendingPanel(subject),
-    panel(t("Change"), table([t("Action"), t("Effect")], rows)),
+    rows.length > 0 && panel(t("Change"), table([t("Action"), t("Effect")], rows)),
     tagsPanel(subject, region),
   ];
 }

@@ -53,8 +53,8 @@ function resourceList() {
       status,
     }));
     return [...(part(`live/status/${region}`)?.outlines ?? []), ...tables].map(
-      ({ id, kind, engine, version, status, source }) => [
-        resourceLink(region, kind, id),
+      ({ id, name, kind, engine, version, status, source }) => [
+        resourceLink(region, kind, id, name),
         source ? t("RDS: read replica") : KINDS[kind].title,
         engine && `${engine} ${version}`,
         badge(status),

@@ -4,19 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use quorate_base::RegionName;
 use quorate_control::{EndpointAddress, Stored};
 use quorate_elasticache::api::members::{SERVERLESS, table_of};
 use quorate_elasticache::model::{Cache, CacheKind};
+use quorate_rds::api::deployment_status;
 use quorate_rds::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS};
+use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::Cluster;
+use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{Instance, name_told};
 use quorate_rds::proxies::Proxy;
 
-/// A DB instance, a DB cluster, a DB proxy or a cache.
-#[derive(Debug, Clone, Serialize)]
+/// A DB instance, a DB cluster, a DB proxy, a blue/green deployment, a global cluster or a cache.
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Outline {
     id: String,
-    /// `instance`, `multi-az-cluster`, `aurora`, `proxy`, `replication-group`, `cache-cluster`, `serverless-cache` or `memcached`.
+    /// Its name, if its id is a generated one.
+    name: Option<String>,
+    /// `instance`, `multi-az-cluster`, `aurora`, `proxy`, `blue-green`, `global-cluster`,
+    /// `replication-group`, `cache-cluster`, `serverless-cache` or `memcached`.
     kind: &'static str,
     engine: String,
     version: String,
@@ -25,7 +32,7 @@ pub struct Outline {
     source: Option<String>,
     /// Whether the catalog has a primary that serves. The shards of a cache each have their own.
     is_serving: bool,
-    endpoint: EndpointAddress,
+    endpoint: Option<EndpointAddress>,
     /// Its settings and parameters, and those of its DB instances, that are stored but have no effect.
     without_effect: BTreeSet<String>,
 }
@@ -52,6 +59,7 @@ pub(super) fn of_instance(stored: &Stored<Instance>) -> Outline {
     };
     Outline {
         id: name_told(&stored.id).to_owned(),
+        name: None,
         kind,
         engine: instance.settings.engine.clone(),
         version: instance.settings.engine_version.clone(),
@@ -61,7 +69,7 @@ pub(super) fn of_instance(stored: &Stored<Instance>) -> Outline {
             .as_deref()
             .map(|id| name_told(id).to_owned()),
         is_serving: instance.topology.is_serving(),
-        endpoint: instance.endpoint,
+        endpoint: Some(instance.endpoint),
         without_effect: names(
             members
                 .without_effect(&instance.settings)
@@ -85,13 +93,14 @@ pub(super) fn of_cluster(stored: &Stored<Cluster>) -> Outline {
     );
     Outline {
         id: stored.id.clone(),
+        name: None,
         kind: "aurora",
         engine: cluster.settings.engine.clone(),
         version: cluster.settings.engine_version.clone(),
         status: cluster.status_told().to_owned(),
         source: None,
         is_serving: cluster.is_serving(),
-        endpoint: cluster.endpoints.writer,
+        endpoint: Some(cluster.endpoints.writer),
         without_effect: names(
             without_effect,
             cluster
@@ -106,15 +115,39 @@ pub(super) fn of_proxy(stored: &Stored<Proxy>) -> Outline {
     let proxy = &stored.record;
     Outline {
         id: stored.id.clone(),
+        name: None,
         kind: "proxy",
         engine: proxy.family.as_str().to_lowercase(),
         version: String::new(),
         status: String::from("available"),
         source: None,
         is_serving: true,
-        endpoint: proxy.endpoints[Proxy::DEFAULT].at,
+        endpoint: Some(proxy.endpoints[Proxy::DEFAULT].at),
         without_effect: BTreeSet::new(),
     }
+}
+
+pub(super) fn of_deployment(stored: &Stored<Deployment>) -> Outline {
+    Outline {
+        id: stored.id.clone(),
+        name: Some(stored.record.name.clone()),
+        kind: "blue-green",
+        status: deployment_status(&stored.record).0.to_owned(),
+        ..Outline::default()
+    }
+}
+
+/// Every linked region has the record. Only its home and its members' regions list it.
+pub(super) fn of_global(global: &GlobalCluster, region: &RegionName) -> Option<Outline> {
+    let is_here = global.home == *region || global.members.contains_key(region);
+    (is_here && !global.is_deleted).then(|| Outline {
+        id: global.name.clone(),
+        kind: "global-cluster",
+        engine: global.engine.clone(),
+        version: global.engine_version.clone(),
+        status: global.status().to_owned(),
+        ..Outline::default()
+    })
 }
 
 pub(super) fn of_cache(stored: &Stored<Cache>) -> Outline {
@@ -138,13 +171,14 @@ pub(super) fn of_cache(stored: &Stored<Cache>) -> Outline {
     };
     Outline {
         id: stored.id.clone(),
+        name: None,
         kind,
         engine: cache.settings.engine.as_str().to_owned(),
         version: cache.settings.engine_version.clone(),
         status: status.to_owned(),
         source: None,
         is_serving: true,
-        endpoint: cache.endpoint,
+        endpoint: Some(cache.endpoint),
         without_effect: names(
             table.without_effect(&cache.settings),
             members.flat_map(|member| member.parameters.without_effect.keys()),

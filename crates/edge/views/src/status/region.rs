@@ -8,7 +8,9 @@ use quorate_base::{Epoch, NodeId, RegionName, ZoneName};
 use quorate_control::{NodeRecord, Remote, Session, Stored};
 use quorate_dynamodb::survey::{Surveyor, TableSurvey};
 use quorate_elasticache::model::{Cache, Sentinel, Watched};
+use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::{Cluster, Volume};
+use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{Instance, MemberReport, Role, name_told};
 use quorate_rds::proxies::Proxy;
 
@@ -141,6 +143,8 @@ pub async fn region_status(
     let clusters = view.list::<Cluster>()?;
     let stored_volumes = view.list::<Volume>()?;
     let proxies = view.list::<Proxy>()?;
+    let deployments = view.list::<Deployment>()?;
+    let globals = view.list::<GlobalCluster>()?;
     let caches = view.list::<Cache>()?;
     let sentinels = view.list::<Sentinel>()?;
     let tables = match surveyor {
@@ -151,6 +155,12 @@ pub async fn region_status(
     let outlines: Vec<Outline> = (instances.iter().map(outlines::of_instance))
         .chain(clusters.iter().map(outlines::of_cluster))
         .chain(proxies.iter().map(outlines::of_proxy))
+        .chain(deployments.iter().map(outlines::of_deployment))
+        .chain(
+            globals
+                .iter()
+                .filter_map(|it| outlines::of_global(&it.record, region)),
+        )
         .chain(caches.iter().map(outlines::of_cache))
         .collect();
     Ok(RegionStatus {

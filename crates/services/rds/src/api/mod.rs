@@ -47,6 +47,7 @@ pub(crate) mod tests;
 use context::Context;
 use error::{Reply, Result, invalid, refused};
 
+pub use blue_green::status as deployment_status;
 pub use error::RdsError;
 pub use region::RdsRegion;
 pub use rights::complete;

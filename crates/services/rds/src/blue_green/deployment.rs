@@ -13,7 +13,8 @@ use crate::model::{Instance, Tag};
 /// Id in the catalog: `BlueGreenDeploymentIdentifier`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Deployment {
-    pub(crate) name: String,
+    /// `BlueGreenDeploymentName`.
+    pub name: String,
     pub(crate) created_at: UnixMillis,
     pub(crate) tags: Vec<Tag>,
     /// The end of the green side's identifiers.

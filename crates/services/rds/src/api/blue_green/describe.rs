@@ -67,7 +67,7 @@ fn arns(context: &Context<'_>, pair: &Pair) -> [String; 2] {
 }
 
 /// `Status` and `StatusDetails`.
-pub(super) fn status(deployment: &Deployment) -> (&'static str, Option<String>) {
+pub fn status(deployment: &Deployment) -> (&'static str, Option<String>) {
     let troubles = Vec::from_iter(
         [&deployment.blue, &deployment.green]
             .into_iter()

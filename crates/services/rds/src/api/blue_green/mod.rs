@@ -7,4 +7,5 @@ mod lifecycle;
 
 pub(crate) use create::create;
 pub(crate) use describe::describe;
+pub use describe::status;
 pub(crate) use lifecycle::{delete, switch_over};
