@@ -83,6 +83,12 @@ def run(world, first_names):
         if all(program == BINARY for program in region.hosts.programs.values()):
             load.make_recent()
         load.begin()
+        if load.blue_green:
+            load.blue_green.deploy()
+            world.wait_well()
+            if world.draw.random() < 0.5:
+                print("  a switchover begins", flush=True)
+                load.blue_green.switch_over()
         if first or world.draw.random() < ALONE_SHARE:
             played = [play_alone(world, first.pop(0) if first else world.draw.choice(ALONE))]
         else:
@@ -91,6 +97,9 @@ def run(world, first_names):
         world.wait_well()
         well = time.monotonic() - began
         try:
+            if load.blue_green:
+                load.blue_green.conclude()
+                world.wait_well()
             load.wait_writes()
         finally:
             # One resource's outage must not hide another's loss.

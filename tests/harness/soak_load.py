@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import botocore.exceptions
 
-from .aurora import Clusters
+from .aurora import Clusters, endpoint_of
 from .aws import Rds
 from .caches import CacheLedger, Caches, memcached, primary_of
 from .cluster_probe import ClusterProbe
@@ -18,6 +18,7 @@ from .mysql import MysqlClusters, MysqlDatabase
 from .poll import Late, until
 from .proxies import Proxy
 from .restores import restore
+from .soak_blue_green import BlueGreen
 
 MADE_S = 240
 # Between two writes of a resource: two cores carry everything.
@@ -38,6 +39,7 @@ class Load:
         self.items = dynamodb(region)
         self.databases, self.running, self.ended = {}, {}, {}
         self.proxies = []
+        self.blue_green = None
         self._numbers = itertools.count(1)
 
     def make(self):
@@ -70,6 +72,16 @@ class Load:
             proxy = Proxy(f"{name}-proxy", self.databases[name], cluster).wait_available()
             self.proxies.append(proxy)
             self.databases[proxy.name] = proxy.database
+        source = self.clusters["shelf"].describe("shelf")
+        world = self.rds.api.create_global_cluster(
+            GlobalClusterIdentifier="world", SourceDBClusterIdentifier=source["DBClusterArn"]
+        )["GlobalCluster"]
+        # Like a reader endpoint, it may have a port of its own.
+        endpoint = endpoint_of(source | {"ReaderEndpoint": world["Endpoint"]}, reader=True)
+        self.databases["world"] = Database(self.region, {"DBInstanceIdentifier": "world", "Endpoint": endpoint})
+        self.databases["world"].serves()
+        self.blue_green = BlueGreen(self.region, self.rds)
+        self.databases[self.blue_green.database.identifier] = self.blue_green.database
 
     def home_of_lone(self):
         """The zone with the only copy of an instance that has no standby."""
@@ -181,11 +193,18 @@ class Load:
         found += [_told(row) for row in status["resources"] if not _plays_its_part(row)]
         found += [f"cluster {row['id']}: {row['status']}" for row in status["clusters"] if row["status"] != "available"]
         found += self._stale_partitions(status)
+        if self.blue_green:
+            found += self.blue_green.missing() + self._broken_global()
         if not found and self.caches.group(DURABLE)["EffectiveDurability"] != "sync":
             found.append(f"{DURABLE} is not durable")
         if not found and not memcached(self.pages).set("any", "1"):
             found.append(f"{PAGES} does not answer")
         return found or self._unhealthy_targets() or self._broken_segments()
+
+    def _broken_global(self):
+        (it,) = self.rds.api.describe_global_clusters()["GlobalClusters"]
+        state = (it["Status"], [member["IsWriter"] for member in it["GlobalClusterMembers"]])
+        return [] if state == ("available", [True]) else [f"world: {it}"]
 
     def _unhealthy_targets(self):
         return [f"{proxy.name}: {it}" for proxy in self.proxies for it in proxy.health() if it["State"] != "AVAILABLE"]
