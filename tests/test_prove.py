@@ -17,8 +17,8 @@ from harness.region import BINARY, TMP
 pytestmark = pytest.mark.rotates(2, "plays rounds of faults")
 
 WHOLE_S = 480
-DATABASES = ["multi-az", "aurora", "dynamodb-strong"]
-STRONG = [*DATABASES, "proxy", "redis-group", "redis-cluster", "redis-durable"]
+DATABASES = ["multi-az", "aurora", "global-database", "dynamodb-strong"]
+STRONG = [*DATABASES, "proxy", "blue-green", "redis-group", "redis-cluster", "redis-durable"]
 EVENTUAL = ["read-replica", "aurora-three-copies", "aurora-reader", "dynamodb-eventual", "global-table"]
 
 
@@ -76,9 +76,10 @@ def test_every_promise_holds_and_the_page_shows_the_same_figures(folder):
     assert all(f"<td>{row['lost']} of {row['acknowledged']}" in page for row in rows.values())
 
 
-def test_a_planned_failover_through_a_proxy_fails_no_statement(folder):
-    status, out, errors = prove(folder, "--only", "proxy", "--seconds", "1")
-    assert status == 0 and "RDS Proxy: No statement failed." in out, out + errors
+@pytest.mark.parametrize("row", ["proxy", "blue-green"])
+def test_a_planned_change_through_a_proxy_fails_no_statement(folder, row):
+    status, out, errors = prove(folder, "--only", row, "--seconds", "1")
+    assert status == 0 and ": No statement failed." in out, out + errors
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can hide files in a mount namespace")

@@ -14,12 +14,16 @@ pub enum Row {
     ReadReplica,
     /// The same instance behind a DB proxy, in a failover on request.
     Proxy,
+    /// An instance behind a DB proxy, in the switchover of a blue/green deployment.
+    BlueGreen,
     /// An Aurora cluster, read through its writer.
     Aurora,
     /// The same cluster with three of its six copies.
     AuroraThreeCopies,
     /// The same cluster, read through its reader endpoint.
     AuroraReader,
+    /// A global cluster in two regions, in a switchover.
+    GlobalDatabase,
     /// A table, read with `ConsistentRead`.
     DynamoDbStrong,
     /// The same table, read without it.
@@ -40,13 +44,15 @@ pub enum Row {
 
 impl Row {
     /// All rows.
-    pub const ALL: [Row; 14] = [
+    pub const ALL: [Row; 16] = [
         Row::MultiAz,
         Row::ReadReplica,
         Row::Proxy,
+        Row::BlueGreen,
         Row::Aurora,
         Row::AuroraThreeCopies,
         Row::AuroraReader,
+        Row::GlobalDatabase,
         Row::DynamoDbStrong,
         Row::DynamoDbEventual,
         Row::GlobalTable,
@@ -64,9 +70,11 @@ impl Row {
             Row::MultiAz => "multi-az",
             Row::ReadReplica => "read-replica",
             Row::Proxy => "proxy",
+            Row::BlueGreen => "blue-green",
             Row::Aurora => "aurora",
             Row::AuroraThreeCopies => "aurora-three-copies",
             Row::AuroraReader => "aurora-reader",
+            Row::GlobalDatabase => "global-database",
             Row::DynamoDbStrong => "dynamodb-strong",
             Row::DynamoDbEventual => "dynamodb-eventual",
             Row::GlobalTable => "global-table",
@@ -87,9 +95,11 @@ impl Row {
             Row::MultiAz => ["RDS Multi-AZ", "synchronous", PRIMARY],
             Row::ReadReplica => ["RDS read replica", "asynchronous", "source's zone"],
             Row::Proxy => ["RDS Proxy", "synchronous", "planned switch"],
+            Row::BlueGreen => ["RDS blue/green", "logical", "planned switch"],
             Row::Aurora => ["Aurora", VOLUME, "writer's zone"],
             Row::AuroraThreeCopies => ["Aurora, 3 copies", VOLUME, "zone + 1 copy"],
             Row::AuroraReader => ["Aurora reader", "shared volume", "writer's zone"],
+            Row::GlobalDatabase => ["Aurora global", "asynchronous", "planned switch"],
             Row::DynamoDbStrong => ["DynamoDB strong", RAFT, "leader's zone"],
             Row::DynamoDbEventual => ["DynamoDB eventual", RAFT, "leader's zone"],
             Row::GlobalTable => ["Global table", "asynchronous", "links cut"],
@@ -107,6 +117,7 @@ impl Row {
         match self {
             Row::MultiAz
             | Row::Aurora
+            | Row::GlobalDatabase
             | Row::DynamoDbStrong
             | Row::RedisGroup
             | Row::RedisCluster
@@ -115,7 +126,7 @@ impl Row {
             Row::ReadReplica | Row::AuroraReader | Row::DynamoDbEventual | Row::GlobalTable => {
                 Promise::EVENTUAL
             }
-            Row::Proxy => Promise::UNNOTICED,
+            Row::Proxy | Row::BlueGreen => Promise::UNNOTICED,
             Row::AuroraThreeCopies => Promise {
                 writes: Writes::Wait,
                 ..Promise::EVENTUAL

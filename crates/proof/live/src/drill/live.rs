@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use rand::Rng;
 use tokio::time::Instant;
 
-use quorate_base::{RegionName, UnixMillis};
+use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_control::{Catalog, EndpointAddress, Record};
 use quorate_drills::{
     Boxed, DatabaseTarget, DrillEngine, DrillEvent, DrillInstance, DrillRegion, InstanceState,
@@ -30,6 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 pub struct LiveRegion {
     region: GatewayRegion,
     api: ApiClient,
+    account: AccountId,
     id: String,
     pub(super) engine: DrillEngine,
     password: String,
@@ -58,6 +59,7 @@ impl LiveRegion {
         Ok(LiveRegion {
             region,
             api,
+            account: config.account_id.clone(),
             id: format!("drill-{suffix:08x}"),
             engine,
             password: format!("p{:032x}", rand::rng().random::<u128>()),
@@ -85,6 +87,14 @@ impl LiveRegion {
         &self.id
     }
 
+    /// The ARN of a resource of RDS.
+    pub(crate) fn arn(&self, kind: &str, id: &str) -> String {
+        format!(
+            "arn:aws:rds:{}:{}:{kind}:{id}",
+            self.api.region, self.account
+        )
+    }
+
     /// The region at this moment, with its tables.
     pub async fn status(&self) -> anyhow::Result<RegionStatus> {
         let region = &self.region;
@@ -106,18 +116,28 @@ impl LiveRegion {
 
     /// Asks for an Aurora cluster whose members are called `ID-1`, `ID-2` and so on.
     pub(crate) async fn create_cluster(&self, id: &str, members: u32) -> anyhow::Result<()> {
-        let engine = match self.engine {
-            DrillEngine::Postgres => "aurora-postgresql",
-            DrillEngine::Mysql | DrillEngine::Mariadb => "aurora-mysql",
-        };
-        let cluster = [("DBClusterIdentifier", id), ("Engine", engine)];
         let database = [
             ("MasterUsername", MASTER),
             ("MasterUserPassword", &self.password),
             ("DatabaseName", DATABASE),
         ];
+        self.create_cluster_with(id, members, &database).await
+    }
+
+    /// The same, with these settings in place of a master user and a database.
+    pub(crate) async fn create_cluster_with(
+        &self,
+        id: &str,
+        members: u32,
+        settings: &[(&str, &str)],
+    ) -> anyhow::Result<()> {
+        let engine = match self.engine {
+            DrillEngine::Postgres => "aurora-postgresql",
+            DrillEngine::Mysql | DrillEngine::Mariadb => "aurora-mysql",
+        };
+        let cluster = [("DBClusterIdentifier", id), ("Engine", engine)];
         self.api
-            .rds("CreateDBCluster", &[&cluster[..], &database].concat())
+            .rds("CreateDBCluster", &[&cluster[..], settings].concat())
             .await?;
         for number in 1..=members {
             let name = format!("{id}-{number}");
@@ -177,18 +197,29 @@ impl LiveRegion {
         self.ready(id, is_ready).await
     }
 
-    async fn create(&self) -> anyhow::Result<DrillInstance> {
+    /// Asks for an instance with these further settings.
+    pub(crate) async fn create_instance(
+        &self,
+        id: &str,
+        settings: &[(&str, &str)],
+    ) -> anyhow::Result<()> {
         let parameters = [
-            ("DBInstanceIdentifier", self.id.as_str()),
+            ("DBInstanceIdentifier", id),
             ("Engine", self.engine.name()),
             ("DBInstanceClass", "db.t3.micro"),
             ("AllocatedStorage", "20"),
-            ("MultiAZ", "true"),
             ("MasterUsername", MASTER),
             ("MasterUserPassword", &self.password),
             ("DBName", DATABASE),
         ];
-        self.api.rds("CreateDBInstance", &parameters).await?;
+        self.api
+            .rds("CreateDBInstance", &[&parameters[..], settings].concat())
+            .await
+    }
+
+    async fn create(&self) -> anyhow::Result<DrillInstance> {
+        self.create_instance(&self.id, &[("MultiAZ", "true")])
+            .await?;
         let stored = self
             .region
             .remote

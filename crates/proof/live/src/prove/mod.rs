@@ -2,7 +2,9 @@
 //!
 //! Must not judge: `quorate_drills` measures, and says whether a promise held.
 
+mod blue_green;
 mod global;
+mod global_database;
 mod needs;
 mod planned;
 mod prover;

@@ -11,13 +11,12 @@ use quorate_installation::client::Call;
 use quorate_rds::model::Instance;
 use quorate_rds::proxies::Proxy;
 
-use super::Prover;
 use super::service::instance;
 use super::stage::Stage;
+use super::{Prover, blue_green};
 
-pub(super) const ROWS: [Row; 1] = [Row::Proxy];
+pub(super) const ROWS: [Row; 2] = [Row::Proxy, Row::BlueGreen];
 
-const PROXY: &str = "proxy";
 const CONNECTS_WITHIN: Duration = Duration::from_secs(60);
 const CONNECT_EVERY: Duration = Duration::from_millis(250);
 
@@ -26,6 +25,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) {
     for row in prover.open(rows) {
         let played = match row {
             Row::Proxy => fail_over_behind_proxy(prover, stage).await,
+            Row::BlueGreen => blue_green::run(prover, stage).await,
             _ => continue,
         };
         if let Err(why) = played {
@@ -34,16 +34,20 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) {
     }
 }
 
-/// Clients work at `target` during `change`, which returns once it has taken effect.
-async fn trial(
+/// An empty ledger that is written and read at one endpoint.
+pub(super) async fn ledger(target: DatabaseTarget) -> anyhow::Result<PostgresLedger> {
+    PostgresLedger::prepare_read(target.clone(), target, rand::random()).await
+}
+
+/// Clients work during `change`, which returns once it has taken effect.
+pub(super) async fn trial(
     prover: &Prover,
     stage: &Stage,
     row: Row,
-    target: DatabaseTarget,
+    ledger: PostgresLedger,
     change: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
     prover.tell(&format!("clients write: {row}"));
-    let ledger = PostgresLedger::prepare_read(target.clone(), target, rand::random()).await?;
     let parts = vec![Part::new("the endpoint", ledger, row.promise())];
     let trial = Trial::begin(vec![(row, parts)], prover.phase).await?;
     prover.report(trial.run(change, async { Ok(()) }, stage.whole()).await?);
@@ -65,22 +69,22 @@ async fn fail_over_behind_proxy(prover: &Prover, stage: &Stage) -> anyhow::Resul
         prover,
         stage,
         Row::Proxy,
-        add_proxy(stage).await?,
+        ledger(add_proxy(stage, id).await?).await?,
         fail_over,
     )
     .await
 }
 
-/// Puts a proxy in front of the instance, and waits until it takes clients.
-async fn add_proxy(stage: &Stage) -> anyhow::Result<DatabaseTarget> {
+/// Puts a proxy of the same name in front of an instance, and waits until it takes clients.
+pub(super) async fn add_proxy(stage: &Stage, id: &str) -> anyhow::Result<DatabaseTarget> {
     let (region, api) = (&stage.region, stage.region.api());
-    let direct = region.target(instance(stage, region.id()).await?.endpoint);
+    let direct = region.target(instance(stage, id).await?.endpoint);
     let login = json!({ "username": direct.user, "password": direct.password });
-    let secret = json!({ "Name": PROXY, "SecretString": login.to_string() });
+    let secret = json!({ "Name": id, "SecretString": login.to_string() });
     let secret: Value =
         serde_json::from_slice(&api.call(Call::secrets("CreateSecret", &secret)).await?)?;
     let proxy = [
-        ("DBProxyName", PROXY),
+        ("DBProxyName", id),
         ("EngineFamily", "POSTGRESQL"),
         (
             "Auth.member.1.SecretArn",
@@ -91,12 +95,9 @@ async fn add_proxy(stage: &Stage) -> anyhow::Result<DatabaseTarget> {
         ("VpcSubnetIds.member.2", "subnet-b"),
     ];
     api.rds("CreateDBProxy", &proxy).await?;
-    let targets = [
-        ("DBProxyName", PROXY),
-        ("DBInstanceIdentifiers.member.1", region.id()),
-    ];
+    let targets = [("DBProxyName", id), ("DBInstanceIdentifiers.member.1", id)];
     api.rds("RegisterDBProxyTargets", &targets).await?;
-    let proxy: Proxy = region.ready(PROXY, |_| true).await?;
+    let proxy: Proxy = region.ready(id, |_| true).await?;
     let target = region.target(proxy.endpoints[Proxy::DEFAULT].at);
     let deadline = Instant::now() + CONNECTS_WITHIN;
     while let Err(why) = target.connect().await {

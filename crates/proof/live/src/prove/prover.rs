@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use tokio_util::sync::CancellationToken;
 
-use quorate_drills::{Row, RowReport};
+use quorate_drills::{DrillEngine, Row, RowReport};
 use quorate_installation::config::Config;
 
 use super::stage::Stage;
-use super::{global, needs, zones};
-use crate::drill::OwnRegion;
+use super::{global, global_database, needs, zones};
+use crate::drill::{LiveRegion, OwnRegion};
 
 const REGIONS: [&str; 2] = ["us-east-1", "eu-west-1"];
 
@@ -57,14 +57,32 @@ impl Prover {
         let (global, local): (Vec<_>, Vec<_>) = self
             .open(rows)
             .into_iter()
-            .partition(|row| *row == Row::GlobalTable);
+            .partition(|row| matches!(row, Row::GlobalTable | Row::GlobalDatabase));
         // With one node in a zone, a node has two copies of a volume, and one copy cannot fail alone.
         let nodes = 1 + u32::from(local.contains(&Row::AuroraThreeCopies));
         let in_zones = async |stage: &Stage| zones::run(self, stage, &local).await;
         let first = self.staged(&local, &REGIONS[..1], nodes, in_zones).await;
-        let over_links = async |stage: &Stage| global::run(self, stage).await;
+        let over_links = async |stage: &Stage| self.play_global(stage, &global).await;
         let second = self.staged(&global, &REGIONS, 1, over_links).await;
         first.and(second)
+    }
+
+    async fn play_global(&self, stage: &Stage, rows: &[Row]) -> anyhow::Result<()> {
+        if rows.contains(&Row::GlobalDatabase) {
+            let second = LiveRegion::named(
+                &stage.layout,
+                &self.config,
+                DrillEngine::Postgres,
+                REGIONS[1].parse()?,
+            )?;
+            if let Err(why) = global_database::run(self, stage, &second).await {
+                self.give_up(&[Row::GlobalDatabase], &why);
+            }
+        }
+        if rows.contains(&Row::GlobalTable) {
+            global::run(self, stage).await?;
+        }
+        Ok(())
     }
 
     /// The reports, in the order of the rows.

@@ -34,11 +34,13 @@ pub(super) enum Service {
 }
 
 impl Service {
-    /// None for the row that needs several regions.
+    /// None for the global table, which its row makes.
     pub(super) fn of(row: Row) -> Option<Service> {
         Some(match row {
-            Row::MultiAz | Row::ReadReplica | Row::Proxy => Service::Instance,
-            Row::Aurora | Row::AuroraThreeCopies | Row::AuroraReader => Service::Aurora,
+            Row::MultiAz | Row::ReadReplica | Row::Proxy | Row::BlueGreen => Service::Instance,
+            Row::Aurora | Row::AuroraThreeCopies | Row::AuroraReader | Row::GlobalDatabase => {
+                Service::Aurora
+            }
             Row::DynamoDbStrong | Row::DynamoDbEventual => Service::Table,
             Row::RedisGroup | Row::RedisNoWait => Service::RedisGroup,
             Row::RedisCluster => Service::RedisCluster,

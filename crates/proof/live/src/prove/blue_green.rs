@@ -1,0 +1,96 @@
+//! The row of blue/green deployments. It has an instance of its own, because a switchover replaces that.
+
+use anyhow::{Context, ensure};
+
+use quorate_drills::Row;
+use quorate_rds::api::deployment_status;
+use quorate_rds::blue_green::Deployment;
+use quorate_rds::catalogue::family_of;
+
+use super::Prover;
+use super::planned::{add_proxy, ledger, trial};
+use super::service::instance;
+use super::stage::Stage;
+
+const BLUE: &str = "blue";
+
+pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
+    let api = stage.region.api();
+    prover.tell("creating a blue/green deployment");
+    create_blue(stage).await?;
+    let target = add_proxy(stage, BLUE).await?;
+    let ledger = ledger(target.clone()).await?;
+    // The ledger has no key, so that a repeated write shows.
+    target
+        .connect()
+        .await?
+        .batch_execute("ALTER TABLE quorate_ledger REPLICA IDENTITY FULL")
+        .await?;
+    instance(stage, BLUE).await?;
+    let source = stage.region.arn("db", BLUE);
+    let deployment = [
+        ("BlueGreenDeploymentName", BLUE),
+        ("Source", &source),
+        ("TargetDBInstanceClass", "db.t3.small"),
+    ];
+    api.rds("CreateBlueGreenDeployment", &deployment).await?;
+    let id = stage
+        .region
+        .catalog()
+        .list::<Deployment>()
+        .await?
+        .pop()
+        .context("the deployment is not in the catalog")?
+        .id;
+    let passes = async |passing, wanted| {
+        let found = stage
+            .region
+            .ready(&id, |it| deployment_status(it).0 != passing)
+            .await?;
+        let (status, details) = deployment_status(&found);
+        ensure!(
+            status == wanted,
+            "the deployment is {status}: {}",
+            details.unwrap_or_default()
+        );
+        Ok(())
+    };
+    passes("PROVISIONING", "AVAILABLE").await?;
+    let switch_over = async {
+        prover.tell("requesting a switchover");
+        api.rds(
+            "SwitchoverBlueGreenDeployment",
+            &[("BlueGreenDeploymentIdentifier", &id)],
+        )
+        .await?;
+        passes("SWITCHOVER_IN_PROGRESS", "SWITCHOVER_COMPLETED").await
+    };
+    trial(prover, stage, Row::BlueGreen, ledger, switch_over).await
+}
+
+async fn create_blue(stage: &Stage) -> anyhow::Result<()> {
+    let api = stage.region.api();
+    let usual = instance(stage, stage.region.id()).await?.settings;
+    let family = family_of(&usual.engine, &usual.engine_version);
+    let group = ("DBParameterGroupName", BLUE);
+    api.rds(
+        "CreateDBParameterGroup",
+        &[
+            group,
+            ("DBParameterGroupFamily", &family),
+            ("Description", BLUE),
+        ],
+    )
+    .await?;
+    let logical = [
+        group,
+        (
+            "Parameters.Parameter.1.ParameterName",
+            "rds.logical_replication",
+        ),
+        ("Parameters.Parameter.1.ParameterValue", "1"),
+        ("Parameters.Parameter.1.ApplyMethod", "pending-reboot"),
+    ];
+    api.rds("ModifyDBParameterGroup", &logical).await?;
+    stage.region.create_instance(BLUE, &[group]).await
+}

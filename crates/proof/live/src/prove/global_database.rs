@@ -1,0 +1,68 @@
+//! The row of global databases: clients use the first region's global writer endpoint, while the primary moves to the second.
+
+use anyhow::Context;
+
+use quorate_drills::Row;
+use quorate_rds::clusters::model::Cluster;
+use quorate_rds::global::GlobalCluster;
+
+use super::Prover;
+use super::planned::{ledger, trial};
+use super::stage::Stage;
+use crate::drill::LiveRegion;
+
+const CLUSTER: &str = "aurora";
+const GLOBAL: (&str, &str) = ("GlobalClusterIdentifier", "world");
+
+pub(super) async fn run(prover: &Prover, stage: &Stage, second: &LiveRegion) -> anyhow::Result<()> {
+    let first = &stage.region;
+    prover.tell("creating a global cluster");
+    first.create_cluster(CLUSTER, 1).await?;
+    first.ready_cluster(CLUSTER).await?;
+    let source = first.arn("cluster", CLUSTER);
+    first
+        .api()
+        .rds(
+            "CreateGlobalCluster",
+            &[GLOBAL, ("SourceDBClusterIdentifier", &source)],
+        )
+        .await?;
+    second.create_cluster_with(CLUSTER, 1, &[GLOBAL]).await?;
+    let secondary = second
+        .ready(CLUSTER, Cluster::is_connected_secondary)
+        .await?;
+    let membership = first
+        .ready_cluster(CLUSTER)
+        .await?
+        .global
+        .context("the cluster has left its global cluster")?;
+    let mut target = first.target(membership.endpoint);
+    // Each region has its own authority.
+    target.ca_pem += &second.target(secondary.endpoints.writer).ca_pem;
+    let switch_over = async {
+        prover.tell("requesting a switchover");
+        let successor = second.arn("cluster", CLUSTER);
+        first
+            .api()
+            .rds(
+                "SwitchoverGlobalCluster",
+                &[GLOBAL, ("TargetDbClusterIdentifier", &successor)],
+            )
+            .await?;
+        let has_moved =
+            |it: &GlobalCluster| it.home == second.api().region && it.transition.is_none();
+        first.ready(&membership.global, has_moved).await?;
+        first
+            .ready(CLUSTER, Cluster::is_connected_secondary)
+            .await
+            .map(drop)
+    };
+    trial(
+        prover,
+        stage,
+        Row::GlobalDatabase,
+        ledger(target).await?,
+        switch_over,
+    )
+    .await
+}
