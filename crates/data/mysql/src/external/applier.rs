@@ -10,6 +10,7 @@ use quorate_base::UnixMillis;
 use quorate_engines::EngineError;
 use tokio::task::JoinHandle;
 
+use super::batch::read_ahead;
 use super::halt::Halt;
 use super::orders::{Order, commit_if, halted, note, quoted, reached};
 use super::source::SourceLog;
@@ -152,7 +153,12 @@ impl Applier {
         loop {
             let logged = u64::from(event.header().timestamp());
             let age_s = || (UnixMillis::now().0 / 1_000).saturating_sub(logged);
-            for step in translator.take(&event)? {
+            let mut steps = translator.take(&event)?;
+            // The users of an external source may skip or delay single transactions.
+            if self.own_tls.is_some() {
+                steps = read_ahead(&mut log, &mut translator, steps)?;
+            }
+            for step in steps {
                 match step {
                     Step::Begin => {
                         while age_s() < order.delay_s {
@@ -172,9 +178,8 @@ impl Applier {
                             .await?;
                         is_in_doubt = true;
                     }
-                    Step::Commit => {
-                        let changes =
-                            reached(&translator.place, age_s()) + ", skip_one = 0, in_doubt = NULL";
+                    Step::Commit(place) => {
+                        let changes = reached(&place, age_s()) + ", skip_one = 0, in_doubt = NULL";
                         if std::mem::take(&mut is_in_doubt) {
                             // The statement has happened, even if a user has stopped replication meanwhile.
                             session.query_drop("COMMIT").await?;
@@ -184,11 +189,7 @@ impl Applier {
                         }
                     }
                     // A server logs nothing for an update that changes nothing.
-                    Step::Idle => {
-                        order
-                            .commit(&mut session, &reached(&translator.place, 0))
-                            .await?
-                    }
+                    Step::Idle(place) => order.commit(&mut session, &reached(&place, 0)).await?,
                 }
             }
             event = log.next().await?;

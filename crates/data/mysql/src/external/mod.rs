@@ -7,6 +7,7 @@
 //! - A transaction and the place after it are committed together. Where a statement commits by itself, a mark says so before.
 
 mod applier;
+mod batch;
 mod halt;
 mod orders;
 mod place;

@@ -39,6 +39,10 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
     let mut set = vec![String::from(
         "auto_increment_increment = 1, auto_increment_offset = 1, lc_time_names = 0",
     )];
+    if flavour == Flavour::Mariadb {
+        // An older source has no such setting, and its new tables must get the collation of its earlier ones.
+        set[0] += " /*M!110201 , character_set_collations = '' */";
+    }
     let (mut fields, mut micros) = (Fields(query.status_vars_raw()), 0);
     while let Some(key) = fields.number(1) {
         let mut numbers = |bytes, names: &[&str]| {

@@ -59,15 +59,15 @@ pub(super) enum Step {
     /// A statement with these first words comes next, and commits by itself.
     Doubt(String),
     /// The transaction is whole, and the place is behind it.
-    Commit,
+    Commit(Place),
     /// The source has sent all that it has.
-    Idle,
+    Idle(Place),
 }
 
 pub(super) struct Translator {
     flavour: Flavour,
     /// Behind the last whole transaction.
-    pub(super) place: Place,
+    place: Place,
     /// Behind the last event that said where it ends.
     read_to: u64,
     gtid: Option<Gtid>,
@@ -109,7 +109,9 @@ impl Translator {
             self.read_to = header.log_pos().into();
         }
         match header.event_type_raw() {
-            kind::HEARTBEAT => self.steps.extend((!self.is_begun).then_some(Step::Idle)),
+            kind::HEARTBEAT => self
+                .steps
+                .extend((!self.is_begun).then(|| Step::Idle(self.place.clone()))),
             kind::ROTATE => whole(self.rotate(event))?,
             kind::FORMAT => self.describe(event),
             kind::TAGGED_GTID if self.place.gtids.is_some() => {
@@ -202,7 +204,7 @@ impl Translator {
         }
         self.forget_transaction();
         self.skips = false;
-        self.steps.push(Step::Commit);
+        self.steps.push(Step::Commit(self.place.clone()));
     }
 
     fn forget_transaction(&mut self) {

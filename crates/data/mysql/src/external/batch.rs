@@ -1,0 +1,73 @@
+//! Commits several transactions of a source at once. With a sync for each, one session never catches up with many clients.
+
+use futures_util::FutureExt;
+
+use super::halt::Halt;
+use super::source::SourceLog;
+use super::translate::{Step, Translator};
+
+const BYTES_MAX: usize = 128 << 10;
+
+/// Adds the steps of the events that have already arrived.
+pub(super) fn read_ahead(
+    log: &mut SourceLog,
+    translator: &mut Translator,
+    mut steps: Vec<Step>,
+) -> Result<Vec<Step>, Halt> {
+    let mut bytes = 0;
+    while bytes < BYTES_MAX
+        && let Some(event) = log.next().now_or_never().transpose()?
+    {
+        bytes += event.data().len();
+        steps.extend(translator.take(&event)?);
+    }
+    Ok(merge(steps))
+}
+
+/// Drops the commit between two whole transactions of rows. Anything else may commit or roll back by itself.
+fn merge(steps: Vec<Step>) -> Vec<Step> {
+    let mut merged = Vec::new();
+    let mut follows_rows = false;
+    let mut transaction = Vec::new();
+    for step in steps {
+        transaction.push(step);
+        if matches!(transaction.last(), Some(Step::Commit(_))) {
+            let is_rows = has_only_rows(&transaction);
+            if follows_rows && is_rows {
+                merged.pop();
+            }
+            follows_rows = is_rows;
+            merged.append(&mut transaction);
+        }
+    }
+    merged.append(&mut transaction);
+    merged
+}
+
+fn has_only_rows(transaction: &[Step]) -> bool {
+    let is_rows = |step: &Step| matches!(step, Step::Run(sql) if sql.starts_with(b"BINLOG "));
+    matches!(transaction, [Step::Begin, body @ .., Step::Commit(_)] if body.iter().all(is_rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn steps(letters: &str) -> Vec<Step> {
+        let step = |letter| match letter {
+            '(' => Step::Begin,
+            ')' => Step::Commit(Default::default()),
+            'r' => Step::Run("BINLOG ''".into()),
+            _ => Step::Run("ROLLBACK".into()),
+        };
+        letters.chars().map(step).collect()
+    }
+
+    #[test]
+    fn only_whole_transactions_of_rows_share_a_commit() {
+        assert_eq!(merge(steps("(r)(rr)(r)")), steps("(r(rr(r)"));
+        for apart in ["r)(r)(r", "(r)(rx)(r)", "(r)x(r)"] {
+            assert_eq!(merge(steps(apart)), steps(apart));
+        }
+    }
+}
