@@ -59,7 +59,8 @@ pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
 pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
     let program = Program::of_version(from);
     let mut steps = program.traits().upgrade_steps.iter();
-    let skips = steps.any(|(major, next)| major_of(from) == *major && major_of(to) != *next);
+    let [older, newer] = [from, to].map(|version| major_of(program_version(version)));
+    let skips = steps.any(|(major, next)| older == *major && newer != *next);
     program == Program::of_version(to)
         && !skips
         && is_of_other_format(engine, from, to)
