@@ -62,6 +62,13 @@ impl Member {
                 server.cluster.renew_roles(self, look).await?;
             }
             keep_up(look, &server).await;
+            // Users cannot remove the publications and subscriptions that came with a copy.
+            if look.cluster().holds_files_of_source()
+                && look.cluster().access.is_open()
+                && let Err(error) = server.sql.cutover().unlink().await
+            {
+                tracing::warn!(%error, "a restored database may keep objects of a blue/green deployment");
+            }
         }
         self.open_endpoints(look, &server).await
     }

@@ -87,6 +87,12 @@ impl Member {
             }
             keep_up_if_it_can(server.as_ref(), look).await;
         }
+        // Users cannot remove the publications and subscriptions that came with a backup.
+        if look.instance().restore.is_some()
+            && let Err(error) = server.cutover().unlink().await
+        {
+            tracing::warn!(%error, "a restored database may keep objects of a blue/green deployment");
+        }
         self.bootstrapped = true;
         let digest = self
             .engine
