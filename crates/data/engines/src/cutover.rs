@@ -20,6 +20,18 @@ pub struct TableSpec {
     pub name: String,
     pub columns: Vec<String>,
     pub bytes: u64,
+    pub kind: TableKind,
+}
+
+/// How a table is compared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TableKind {
+    /// A snapshot covers it.
+    Transactional,
+    /// It must be locked while it is read.
+    Nontransactional,
+    /// Its rows are not replicated.
+    MaterializedView,
 }
 
 /// A sequence, which PostgreSQL's logical replication leaves out.
@@ -95,6 +107,9 @@ pub trait Cutover: Send + Sync {
 
     /// Takes a snapshot. Equal rows have equal checksums in every version.
     async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError>;
+
+    /// Computes a materialized view anew.
+    async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError>;
 
     /// The sequences that a subscriber does not get.
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;

@@ -46,7 +46,9 @@ pub use cgroup::{Limits, Unlimited, enable_limits};
 pub use checksums::{Checksums, Comparison, Part, Rotation};
 pub use clock::Deadline;
 pub use confine::{Confinement, Means, owners};
-pub use cutover::{Cutover, PendingChecksum, Position, SequenceValue, Subscription, TableSpec};
+pub use cutover::{
+    Cutover, PendingChecksum, Position, SequenceValue, Subscription, TableKind, TableSpec,
+};
 pub use discover_cache::{
     MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
 };

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_engines::{
-    Cutover, EngineError, PendingChecksum, Position, SequenceValue, Subscription, TableSpec,
+    Cutover, EngineError, PendingChecksum, Position, SequenceValue, Subscription, TableKind,
+    TableSpec,
 };
 
 use crate::admin::{identifier, literal};
@@ -21,6 +22,9 @@ const DOING: &str = "replicate between blue and green";
 const SCAN_MAX: Duration = Duration::from_secs(3_600);
 const OF_USERS: &str =
     "table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
+
+const SLOW_STATEMENT: &str = "SELECT 1 FROM information_schema.processlist \
+    WHERE command IN ('Query', 'Execute') AND time > 1 AND state <> 'User lock' LIMIT 1";
 
 impl RunningMysql {
     async fn value(&self, sql: &str) -> Result<String, EngineError> {
@@ -115,7 +119,7 @@ impl Cutover for RunningMysql {
             self.applying().lock().await.take();
         }
         keep_external_source(self, wanted.owner).await?;
-        let trouble = self.value(&format!("SELECT CONCAT_WS(' ', CONCAT('Replication is ', state, '.'), error) FROM {PROGRESS} WHERE state <> 'running'")).await?;
+        let trouble = self.value(&format!("SELECT CONCAT_WS(' ', CONCAT('Replication is ', state, IF(state = 'stopped', ': create the deployment again.', '.')), error) FROM {PROGRESS} WHERE state <> 'running'")).await?;
         Ok(Some(trouble).filter(|it| !it.is_empty()))
     }
 
@@ -154,7 +158,7 @@ impl Cutover for RunningMysql {
     async fn tables(&self) -> Result<Vec<TableSpec>, EngineError> {
         let (session, mut tables) = (self.session(), Vec::new());
         let listed = format!(
-            "SELECT table_schema, table_name, data_length FROM information_schema.tables WHERE table_type <> 'SEQUENCE' AND engine IN ('{}') AND {OF_USERS}",
+            "SELECT table_schema, table_name, data_length, engine FROM information_schema.tables WHERE table_type <> 'SEQUENCE' AND engine IN ('{}') AND {OF_USERS}",
             KEEP_ROWS.join("', '")
         );
         for row in session.ask_within(SCAN_MAX, DOING, &listed).await? {
@@ -174,6 +178,11 @@ impl Cutover for RunningMysql {
                 name,
                 columns,
                 bytes: column(&row, 2).parse().unwrap_or(0),
+                kind: if column(&row, 3) == "InnoDB" {
+                    TableKind::Transactional
+                } else {
+                    TableKind::Nontransactional
+                },
             });
         }
         Ok(tables)
@@ -183,6 +192,8 @@ impl Cutover for RunningMysql {
         // A lock on one table could make an application's transaction the victim of a deadlock.
         let lock = match self.flavour() {
             Flavour::Mariadb => "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
+            // Even after its timeout, a flush blocks a table until the statements that have it open end.
+            Flavour::Mysql if !self.value(SLOW_STATEMENT).await?.is_empty() => return Ok(None),
             Flavour::Mysql => "FLUSH TABLES WITH READ LOCK",
         };
         let session = self.session();
@@ -200,10 +211,15 @@ impl Cutover for RunningMysql {
 
     async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError> {
         let session = self.session();
+        let name = format!("{}.{}", identifier(&table.database), table.name);
+        let begin = match table.kind {
+            TableKind::Nontransactional => &format!("LOCK TABLES {name} READ"),
+            _ => "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
+        };
         for sql in [
             SESSION,
             "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ",
-            "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
+            begin,
         ] {
             session.ask(DOING, sql).await?;
         }
@@ -214,13 +230,18 @@ impl Cutover for RunningMysql {
                 .map(|name| format!(", IFNULL(CRC32(CAST({name} AS BINARY)), '')")),
         );
         let query = format!(
-            "SELECT CONCAT_WS(' ', COUNT(*), SUM(CRC32(CONCAT_WS(',', ''{values})))) FROM {}.{}",
-            identifier(&table.database),
-            table.name
+            "SELECT CONCAT_WS(' ', COUNT(*), SUM(CRC32(CONCAT_WS(',', ''{values})))) FROM {name}"
         );
         Ok(Box::pin(async move {
             Ok(first(&session.ask_within(SCAN_MAX, DOING, &query).await?))
         }))
+    }
+
+    async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError> {
+        Err(EngineError::Unexpected {
+            doing: DOING.to_owned(),
+            answer: format!("{} is not a materialized view", view.name),
+        })
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {

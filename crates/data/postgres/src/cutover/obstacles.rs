@@ -24,6 +24,9 @@ const DEFINITIONS: &str = "
     UNION ALL SELECT 'pg_class'::regclass, attrelid, concat((attname, attnum, atttypid, atttypmod, attnotnull, attcollation, attidentity, attacl)) FROM pg_attribute WHERE attnum > 0 AND NOT attisdropped
     UNION ALL SELECT 'pg_class'::regclass, seqrelid, concat(r) FROM pg_sequence r
     UNION ALL SELECT 'pg_class'::regclass, inhrelid, concat(r) FROM pg_inherits r
+    UNION ALL SELECT 'pg_class'::regclass, indexrelid, concat((indisunique, indisreplident, indkey, indclass, indoption, indexprs, indpred)) FROM pg_index
+    UNION ALL SELECT 'pg_class'::regclass, ftrelid, concat(r) FROM pg_foreign_table r
+    UNION ALL SELECT 'pg_ts_config'::regclass, mapcfg, concat(r) FROM pg_ts_config_map r
     UNION ALL SELECT 'pg_type'::regclass, enumtypid, concat(r) FROM pg_enum r
     UNION ALL SELECT classoid, objoid, concat(r) FROM pg_description r";
 
@@ -116,6 +119,9 @@ pub(super) async fn find(
             WHEN relpersistence = 'u' THEN 'is unlogged.'
             WHEN relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indimmediate AND indisvalid AND (relreplident = 'd' AND indisprimary OR relreplident = 'i' AND indisreplident))
             THEN 'has no key: add a primary key, or set REPLICA IDENTITY FULL.'
+            WHEN current_setting('server_version_num')::int >= 180000 AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND (relreplident = 'f'
+                OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND attnum = ANY (indkey) AND (relreplident = 'd' AND indisprimary OR indisreplident))))
+            THEN 'has a generated column in its replica identity, and would refuse updates.'
             WHEN {is_published} AND NOT EXISTS (SELECT FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE prrelid = c.oid AND pubname = '{NAME}')
             THEN 'is newer than the deployment.' END
         FROM {RELATIONS} AND relkind = 'r'"

@@ -96,12 +96,13 @@ pub(super) async fn subscribe(
             .is_empty()
         {
             let (slot, fork) = (slot_name(&session).await?, literal(&wanted.fork.0));
+            let demotion = demotion(&session, &own).await?;
             session.run(&format!(
                 "SET statement_timeout = 0;
                 CREATE SUBSCRIPTION {NAME} CONNECTION {conninfo} PUBLICATION {NAME}
                     WITH (create_slot = false, slot_name = '{slot}', copy_data = false, enabled = false, streaming = off);
                 SELECT pg_replication_origin_advance('pg_' || s.oid, {fork}) FROM {own};
-                DROP PUBLICATION {NAME}"
+                DROP PUBLICATION {NAME}; {demotion}"
             )).await?;
         }
         if !session.texts(&format!("SELECT '' FROM {own} AND (subconninfo <> {conninfo} OR subsynccommit <> '{commits}' OR NOT subenabled)")).await?.is_empty() {
@@ -109,7 +110,30 @@ pub(super) async fn subscribe(
         }
     }
     let stopped = lagging(server, "0/1").await?;
-    Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why; each database needs one of max_logical_replication_workers.", stopped.join(", "))))
+    Ok((!stopped.is_empty()).then(|| format!("No changes are applied to {}. The green side's log says why: it may have been written to, or have fewer max_logical_replication_workers than databases.", stopped.join(", "))))
+}
+
+/// Statements that give a subscription to a role with the privileges of the tables' owners.
+///
+/// Before version 16, a worker runs users' triggers and constraints as the subscription's owner, so that must be no superuser.
+async fn demotion(session: &Session, subscription: &str) -> Result<String, EngineError> {
+    let is_old = "SELECT '' WHERE current_setting('server_version_num')::int < 160000";
+    if session.texts(is_old).await?.is_empty() {
+        return Ok(String::new());
+    }
+    let grants = format!(
+        "SELECT 'CREATE ROLE {NAME} LOGIN BYPASSRLS;' WHERE to_regrole('{NAME}') IS NULL
+        UNION ALL SELECT format('GRANT CONNECT ON DATABASE %I TO {NAME};', current_database())
+        UNION ALL SELECT DISTINCT format('GRANT USAGE ON SCHEMA %s TO {NAME};', relnamespace::regnamespace) FROM {RELATIONS} AND relkind = 'r'
+        UNION ALL SELECT format('GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON %s TO {NAME};', c.oid::regclass) FROM {RELATIONS} AND relkind = 'r'
+        UNION ALL SELECT DISTINCT format('GRANT %I TO {NAME};', pg_get_userbyid(relowner)) FROM {RELATIONS} AND relowner IN (SELECT oid FROM pg_roles WHERE NOT rolsuper AND rolname !~ '^pg_')
+        ORDER BY 1"
+    );
+    // ALTER SUBSCRIPTION takes only a superuser.
+    Ok(format!(
+        "{} UPDATE pg_subscription SET subowner = to_regrole('{NAME}') WHERE oid = (SELECT s.oid FROM {subscription})",
+        session.texts(&grants).await?.concat()
+    ))
 }
 
 /// The databases whose workers have not reached a position. A worker applies all that comes before the message that it has received.
@@ -136,8 +160,16 @@ pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> 
         session
             .run(&format!("DROP PUBLICATION IF EXISTS {NAME}"))
             .await?;
+        let revocation = format!("SELECT 'DROP OWNED BY ' || to_regrole('{NAME}')");
+        session
+            .run(&session.texts(&revocation).await?.concat())
+            .await?;
     }
     let admin = Session::open(server, ADMIN_DATABASE).await?;
     admin.run(&format!("SELECT pg_terminate_backend(active_pid, 1000) FROM {slots}; SELECT pg_drop_replication_slot(slot_name) FROM {slots}")).await?;
-    admin.run(&format!("DROP TABLE IF EXISTS {BASELINE}")).await
+    admin
+        .run(&format!(
+            "DROP TABLE IF EXISTS {BASELINE}; DROP ROLE IF EXISTS {NAME}"
+        ))
+        .await
 }

@@ -86,7 +86,8 @@ impl Cutover for RunningPostgres {
         let is_closed =
             texts(&admin, &format!("SELECT current_setting('{CLOSED}', true)")).await? == ["on"];
         let end = format!(
-            "SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity WHERE usename NOT IN ('{ADMIN_ROLE}', '{REPLICATION_ROLE}')"
+            "SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity WHERE usename NOT IN ('{ADMIN_ROLE}', '{REPLICATION_ROLE}')
+            AND backend_type <> 'logical replication worker'"
         );
         Ok(is_closed && texts(&admin, &end).await?.is_empty())
     }
@@ -101,6 +102,10 @@ impl Cutover for RunningPostgres {
 
     async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError> {
         tables::snapshot(self, table).await
+    }
+
+    async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError> {
+        tables::refresh(self, view).await
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {

@@ -1,7 +1,7 @@
 //! Tables and sequences, read on the blue side and checked or set on the green one.
 
 use futures_util::future::try_join_all;
-use quorate_engines::{EngineError, PendingChecksum, SequenceValue, TableSpec};
+use quorate_engines::{EngineError, PendingChecksum, SequenceValue, TableKind, TableSpec};
 use tokio_postgres::error::SqlState;
 
 use super::session::{DOING, RELATIONS, Session, databases};
@@ -10,10 +10,12 @@ use crate::checksums::SESSION;
 use crate::error::sql_error;
 use crate::roles::literal;
 
+/// Materialized views come last, in the order of their creation: one may read another.
 pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, ARRAY(SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
-            coalesce(pg_table_size(c.oid), 0) FROM {RELATIONS} AND relkind = 'r' ORDER BY 1"
+            coalesce(pg_table_size(c.oid), 0), relkind = 'm'
+        FROM {RELATIONS} AND relkind IN ('r', 'm') AND relispopulated ORDER BY relkind DESC, c.oid"
     );
     let mut tables = Vec::new();
     for database in databases(server).await? {
@@ -26,6 +28,11 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
             name: row.get(0),
             columns: row.get(1),
             bytes: row.get::<_, i64>(2).unsigned_abs(),
+            kind: if row.get(3) {
+                TableKind::MaterializedView
+            } else {
+                TableKind::Transactional
+            },
         }));
     }
     Ok(tables)
@@ -61,8 +68,16 @@ pub(super) async fn snapshot(
     table: &TableSpec,
 ) -> Result<PendingChecksum, EngineError> {
     let (session, name) = (Session::open(server, &table.database).await?, &table.name);
+    let unpopulated = "SELECT FROM pg_class WHERE oid = $1::text::regclass AND NOT relispopulated";
+    if table.kind == TableKind::MaterializedView
+        && !session.rows(unpopulated, &[name]).await?.is_empty()
+    {
+        return Ok(Box::pin(async { Ok(String::from("unpopulated")) }));
+    }
     session
-        .run(&format!("{SESSION}; SET statement_timeout = 0"))
+        .run(&format!(
+            "{SESSION}; SET statement_timeout = 0; SET lock_timeout = 4000"
+        ))
         .await?;
     session
         .run(&format!(
@@ -76,6 +91,12 @@ pub(super) async fn snapshot(
     Ok(Box::pin(async move {
         Ok(session.texts(&query).await?.concat())
     }))
+}
+
+/// The server runs the view's query as its owner. Its functions may rely on the usual search path.
+pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Result<(), EngineError> {
+    let session = Session::open(server, &view.database).await?;
+    session.run(&format!("SET statement_timeout = 0; SET search_path = \"$user\", public; REFRESH MATERIALIZED VIEW {}", view.name)).await
 }
 
 pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceValue>, EngineError> {
