@@ -30,6 +30,7 @@ pub(super) enum Request {
     /// The answer is a ticket for `Checksum`.
     Snapshot(TableSpec),
     Checksum(String),
+    Refresh(TableSpec),
     Complete(Vec<SequenceValue>),
 }
 
@@ -55,11 +56,13 @@ impl AgentHost {
             .ok_or_else(away)?
             .record
             .address;
-        let within = Duration::from_secs(if matches!(request, Request::Checksum(_)) {
-            3_600
-        } else {
-            5
-        });
+        let within = Duration::from_secs(
+            if matches!(request, Request::Checksum(_) | Request::Refresh(_)) {
+                3_600
+            } else {
+                5
+            },
+        );
         let answer = self
             .caller
             .call(
@@ -134,6 +137,10 @@ async fn answer(
                 return Ok(None);
             };
             Some(pending.await?)
+        }
+        Request::Refresh(view) => {
+            server.refresh(&view).await?;
+            done
         }
         Request::Complete(sequences) => {
             server.complete(&sequences).await?;

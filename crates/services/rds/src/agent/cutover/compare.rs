@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_engines::{Cutover, TableSpec};
+use quorate_engines::{Cutover, TableKind, TableSpec};
 
 use super::calls::{REACH_WITHIN, Request};
 use crate::agent::{AgentHost, StepError};
@@ -28,12 +28,21 @@ impl Comparison<'_> {
     pub(super) async fn differences(&self) -> Result<Vec<String>, StepError> {
         let mut found = Vec::new();
         for table in self.blue.tables().await? {
-            if table.bytes < SMALL_BYTES
+            let is_view = table.kind == TableKind::MaterializedView;
+            if (is_view || table.bytes < SMALL_BYTES)
                 && self
                     .checksums(&table, None)
                     .await?
                     .is_some_and(|[blue, green]| blue == green)
             {
+                continue;
+            }
+            if is_view {
+                // The blue side has refreshed it, and the green one must not serve older rows.
+                self.catch_up().await?;
+                self.host
+                    .ask_writer(self.green, Request::Refresh(table))
+                    .await?;
                 continue;
             }
             let sums = self.checksums_at_one_position(&table).await?;
