@@ -11,6 +11,7 @@ use quorate_control::{
     Rollback, Stored, Txn, View, is_object_of, key_of,
 };
 
+use crate::blue_green::{Deployment, Stage};
 use crate::catalogue::major_of;
 use crate::clusters::model::Cluster;
 use crate::clusters::multi_az::change_endpoints;
@@ -177,6 +178,7 @@ impl Recoverable for Instances {
     }
 
     fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError> {
+        catalog.change_all(Deployment::abandon)?;
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Instance>()? {
             // Placed all at once, they would all find the same node the emptiest.
@@ -194,6 +196,12 @@ impl Recoverable for Instances {
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<Fate>, CatalogError> {
+        catalog.change_all(|deployment: &mut Deployment| {
+            // The lost zones may have completed that switchover, and the green side may have taken writes.
+            if deployment.stage != Stage::Opening {
+                deployment.abandon();
+            }
+        })?;
         let mut instances = catalog.list::<Instance>()?;
         instances.sort_by_key(|stored| stored.record.source.is_some());
         let (mut fates, mut set_back) = (Vec::new(), Vec::new());
@@ -405,6 +413,7 @@ fn renew(
         tags: old.tags,
         cluster: old.cluster,
         former_name: old.former_name,
+        access: old.access,
         ..Instance::new(old.resource_id, old.created_at, old.settings, old.endpoint)
     };
     record.topology.last_incarnation = old.topology.last_incarnation;

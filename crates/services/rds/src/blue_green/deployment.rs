@@ -102,6 +102,24 @@ impl Deployment {
         format!("{blue}{}", self.suffix)
     }
 
+    pub(crate) fn reported_trouble(&self) -> Option<String> {
+        let reports = Vec::from_iter(
+            [&self.blue, &self.green]
+                .into_iter()
+                .filter_map(|it| it.trouble.as_deref()),
+        );
+        (!reports.is_empty()).then(|| reports.join(" "))
+    }
+
+    /// After a disaster the sides come back from different points in time. The controller then opens the blue one.
+    pub(crate) fn abandon(&mut self) {
+        if !self.stage.is_over() {
+            self.stage = Stage::Invalid(String::from(
+                "The region was recovered from a disaster. Create the deployment again.",
+            ));
+        }
+    }
+
     /// Whether its agents still need both writers to run.
     pub fn needs_writers(&self) -> bool {
         !self.blue.is_unlinked || !self.green.is_unlinked

@@ -6,6 +6,7 @@ use quorate_control::{CatalogError, Stored, Txn, View};
 use super::{Deployment, Side, Stage};
 use crate::events::{ResourceOwner, cluster_event, instance_event};
 use crate::model::{Access, EventCategory};
+use crate::proxies::Drain;
 
 /// A side is none once it is deleted.
 #[derive(Debug, Clone, PartialEq)]
@@ -30,6 +31,21 @@ impl Pair {
 
     pub(crate) fn sides(&self) -> Option<(&Side, &Side)> {
         self.blue.as_ref().zip(self.green.as_ref())
+    }
+
+    /// Why the green side does not follow, or what it misses. A side without a writer has no agent that reports.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        let deployment = &self.stored.record;
+        let is_subscribed = *self.stage() == Stage::Following || self.stage().is_switching();
+        let away = self
+            .blue
+            .iter()
+            .chain(&self.green)
+            .find(|side| is_subscribed && side.writer().is_none());
+        if let Some(side) = away {
+            return Some(format!("{} has no running writer.", side.name()));
+        }
+        deployment.reported_trouble()
     }
 
     /// Enters a stage, and gives each side the access that it has there.
@@ -96,6 +112,10 @@ impl Pair {
             if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
                 txn = before.write(view, txn, after)?;
             }
+        }
+        if self.stage().is_switching() && !next.stage().is_switching() {
+            // Proxies would hold their clients until the drain expires.
+            txn = txn.discard::<Drain>(&self.stored.record.blue.resource_id);
         }
         let news = match (self.stage(), next.stage()) {
             (before, after) if before == after => None,

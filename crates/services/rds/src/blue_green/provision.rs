@@ -81,6 +81,7 @@ impl Pair {
                 );
                 for (name, mut replica) in std::mem::take(&mut deployment.later_replicas) {
                     replica.source = Some(green.id.clone());
+                    replica.settings.master_verifier = settings.master_verifier.clone();
                     (
                         replica.settings.engine_version,
                         replica.settings.version_asked,

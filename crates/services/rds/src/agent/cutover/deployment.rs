@@ -44,6 +44,7 @@ fn summary(mut sentences: Vec<String>) -> Option<String> {
 
 impl Task {
     pub(super) async fn run(self) {
+        tracing::info!(deployment = self.duty.id, is_blue = self.duty.is_blue, stage = ?self.duty.stage, "blue/green");
         let cancels =
             self.duty.is_blue && matches!(self.duty.stage, Stage::Comparing(_) | Stage::Closed(..));
         loop {

@@ -66,17 +66,18 @@ fn arns(context: &Context<'_>, pair: &Pair) -> [String; 2] {
     })
 }
 
-/// `Status` and `StatusDetails`.
+/// `Status` and `StatusDetails`, by the agents' last reports.
 pub fn status(deployment: &Deployment) -> (&'static str, Option<String>) {
-    let troubles = Vec::from_iter(
-        [&deployment.blue, &deployment.green]
-            .into_iter()
-            .filter_map(|it| it.trouble.as_deref()),
-    );
-    let trouble = (!troubles.is_empty()).then(|| troubles.join(" "));
+    status_with(deployment, deployment.reported_trouble())
+}
+
+fn status_with(deployment: &Deployment, trouble: Option<String>) -> (&'static str, Option<String>) {
     match &deployment.stage {
         Stage::Following if deployment.canceled.is_some() => {
-            ("SWITCHOVER_FAILED", deployment.canceled.clone())
+            let mut sentences =
+                Vec::from_iter(deployment.canceled.clone().into_iter().chain(trouble));
+            sentences.dedup();
+            ("SWITCHOVER_FAILED", Some(sentences.join(" ")))
         }
         Stage::Following if trouble.is_some() => ("INVALID_CONFIGURATION", trouble),
         Stage::Following => ("AVAILABLE", None),
@@ -127,7 +128,8 @@ fn tasks(deployment: &Deployment) -> Element {
 
 fn element(context: &Context<'_>, tag: &'static str, pair: &Pair) -> Result<Element> {
     let deployment = &pair.stored.record;
-    let ((status, details), [source, target]) = (status(deployment), arns(context, pair));
+    let ((status, details), [source, target]) =
+        (status_with(deployment, pair.trouble()), arns(context, pair));
     let mut members = vec![[source.clone(), target.clone()]];
     if let Some((blue, green)) = pair.sides() {
         for name in blue

@@ -44,7 +44,9 @@ pub(crate) async fn switch_over(context: &Context<'_>) -> Reply {
                 "Both sides must be available, and the green side's standby must be in sync.",
             );
         }
-        pair.mismatch(view)?.map_or(Ok(()), refuse)?;
+        pair.trouble()
+            .or(pair.mismatch(view)?)
+            .map_or(Ok(()), refuse)?;
         pair.stored.record.canceled = None;
         pair.enter(Stage::Comparing(UnixMillis(
             UnixMillis::now().0 + seconds.unsigned_abs() * 1_000,

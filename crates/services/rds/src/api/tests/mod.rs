@@ -1,5 +1,6 @@
 //! The service driven through calls, on a catalog in memory.
 
+mod blue_green;
 mod catalogue;
 mod groups;
 mod instances;
