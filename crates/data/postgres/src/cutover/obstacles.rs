@@ -105,7 +105,7 @@ pub(super) async fn find(
     let of_server = format!(
         "SELECT 'Logical replication is off: set rds.logical_replication to 1, and reboot.' WHERE current_setting('wal_level') <> 'logical'
         UNION ALL SELECT format('The subscription %I would run on both sides.', subname) FROM pg_subscription
-        UNION ALL SELECT format('The replication slot %s would be lost.', slot_name) FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT starts_with(slot_name, '{NAME}')
+        UNION ALL SELECT format('The replication slot %s would be lost.', slot_name) FROM pg_replication_slots WHERE slot_type = 'logical' AND slot_name !~ '^({NAME}|rds_failover_)'
         UNION ALL SELECT format('The prepared transaction %L is open.', gid) FROM pg_prepared_xacts"
     );
     let mut found = admin.texts(&of_server).await?;
@@ -149,9 +149,17 @@ pub(super) async fn find(
                 .chain(now.keys())
                 .filter(|name| before.get(*name) != now.get(*name)),
         );
+        // The objects of a created or dropped database would bury its name.
+        let whole = Vec::from_iter(
+            changed
+                .iter()
+                .filter_map(|name| name.strip_prefix("database "))
+                .map(|database| format!(" in {database}")),
+        );
         found.extend(
             changed
                 .into_iter()
+                .filter(|name| !whole.iter().any(|suffix| name.ends_with(suffix)))
                 .map(|name| format!("A change of {name} is not replicated.")),
         );
     }
