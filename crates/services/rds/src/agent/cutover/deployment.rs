@@ -49,10 +49,9 @@ impl Task {
             self.duty.is_blue && matches!(self.duty.stage, Stage::Comparing(_) | Stage::Closed(..));
         loop {
             let began = std::time::Instant::now();
-            let trouble = self
-                .step()
-                .await
-                .unwrap_or_else(|error| Some(error.to_string()));
+            let trouble = self.step().await.unwrap_or_else(|error| {
+                Some(format!("{}.", error.to_string().trim_end_matches('.')))
+            });
             let noted = self.change(|pair| match &trouble {
                 Some(why) if cancels => pair.cancel(why),
                 _ => self.state(pair).trouble.clone_from(&trouble),
