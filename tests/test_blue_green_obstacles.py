@@ -1,0 +1,151 @@
+"""A blue/green deployment names what logical replication would miss, and does not switch over then."""
+
+import pytest
+
+from harness.aws import error_of
+from harness.blue_green import Aurora, Deployment, Instance, once_available, open_region, takes_writes
+from harness.poll import until
+
+pytestmark = [pytest.mark.rotates(1, "makes a deployment for each case"), pytest.mark.timeout(500)]
+
+# A statement, the words that name it, and the statement that undoes it.
+CHANGES = [
+    ("alter table ledger add note text", "table public.ledger in shop", "alter table ledger drop note"),
+    ("create table later (n int primary key)", "public.later in shop is newer", "drop table later"),
+    ("create index extra on ledger (id)", "index public.extra", "drop index extra"),
+    ("create function one() returns int return 1", "function public.one()", "drop function one"),
+    ("create role clerk", "role clerk", "drop role clerk"),
+    ("create database other", "database other", "drop database other"),
+    ("select lo_from_bytea(4711, 'x')", "the large objects in shop", "select lo_unlink(4711)"),
+]
+
+
+def create_source(make_region, program="postgres", kind=Instance, series=None, **more):
+    source = kind(open_region(make_region, program, [series]), program, series=series, **more)
+    source.database.ask("create table ledger (id int primary key, amount int)")
+    source.database.ask("insert into ledger values (1, 10), (2, 20)")
+    return source
+
+
+def check_invalid(source, *parts):
+    deployment = Deployment(source)
+    status, details = deployment.after("PROVISIONING")
+    assert status == "INVALID_CONFIGURATION"
+    assert [part for part in parts if part not in details] == []
+    assert takes_writes(source.database)
+    deployment.delete(DeleteTarget=True)
+
+
+def check_canceled(deployment, part, **more):
+    status, details = deployment.try_switchover(**more)
+    assert status == "SWITCHOVER_FAILED"
+    assert part in details
+    until(lambda: takes_writes(deployment.source.database), 10, "the blue side takes writes")
+    assert not takes_writes(deployment.database("Target"))
+
+
+def test_a_source_that_cannot_be_replicated_is_named(make_region):
+    source = create_source(make_region, series="18", DBParameterGroupName="default.postgres18")
+    source.database.ask("create table heap (n int); create unlogged table scratch (n int primary key)")
+    source.database.ask("create table sums (n int, twice int generated always as (2 * n) stored primary key)")
+    check_invalid(
+        source,
+        "rds.logical_replication",
+        "heap in shop has no key",
+        "scratch in shop is unlogged",
+        "sums in shop has a generated column",
+    )
+
+
+def test_each_unreplicated_change_is_named_until_it_is_undone(make_region):
+    source = create_source(make_region)
+    shop = source.database
+    shop.ask("create materialized view total as select sum(amount) from ledger")
+    shop.ask("create materialized view doubled as select 2 * sum from total with no data")
+    deployment = Deployment(source).provisioned()
+    for change, words, undo in CHANGES:
+        shop.ask(change)
+        found = deployment.wait(lambda found, words=words: words in found.get("StatusDetails", ""), words, 60)
+        assert found["Status"] == "INVALID_CONFIGURATION"
+        assert words in error_of(source.api.switchover_blue_green_deployment, **deployment.named)[2]
+        shop.ask(undo)
+    with shop.connect() as session:
+        session.execute("create temporary table scratch (id serial primary key, note text default 'x')")
+        for harmless in ("truncate ledger", "insert into ledger values (3, 7)", "vacuum full ledger", "analyze"):
+            session.execute(harmless)
+        session.execute("refresh materialized view total; refresh materialized view doubled")
+        deployment.switch_over()
+        with pytest.raises(shop.ERRORS):
+            session.execute("select 1")
+    assert shop.one("table doubled") == 14
+
+
+def test_a_write_to_the_green_side_stops_the_switchover(make_region):
+    source = create_source(make_region)
+    deployment = Deployment(source).provisioned()
+    deployment.write_to_green("update ledger set amount = 11 where id = 1")
+    check_canceled(deployment, "public.ledger in shop differs")
+    source.rds.wait_event("shop", "Switchover canceled")
+    deployment.write_to_green("update ledger set amount = 10 where id = 1")
+
+    with deployment.stalled_comparison():
+        check_canceled(deployment, "SwitchoverTimeout", SwitchoverTimeout=30)
+    source.database.ask("insert into ledger values (0)")
+    deployment.wait(lambda found: "No changes are applied to shop" in found["StatusDetails"], "a conflict", 60)
+    deployment.write_to_green("delete from ledger where id = 0")
+    deployment.switch_over()
+    assert source.database.ask("table ledger order by id") == [(0, None), (1, 10), (2, 20)]
+
+
+def test_a_users_trigger_does_not_run_as_a_superuser_on_the_green_side(make_region):
+    source = create_source(make_region)
+    source.database.ask(
+        """create function mark() returns trigger language plpgsql as $$ begin
+            new.amount = (select rolsuper::int from pg_roles where rolname = current_user); return new;
+        end $$;
+        create trigger mark before insert on ledger for each row execute function mark();
+        alter table ledger enable replica trigger mark"""
+    )
+    deployment = Deployment(source).provisioned()
+    source.database.ask("insert into ledger values (3, 30)")
+    deployment.database("Target").wait("select max(amount) from ledger where id = 3", 0)
+
+
+@pytest.mark.parametrize("kind", [Instance, Aurora])
+def test_a_copy_of_the_green_side_has_no_subscription(make_region, kind):
+    source = create_source(make_region, kind=kind)
+    green = Deployment(source).provisioned().name("Target")
+    assert source.leftovers(source.connect(green))
+    if source.cluster:
+        clone = {"RestoreType": "copy-on-write", "UseLatestRestorableTime": True}
+        source.api.restore_db_cluster_to_point_in_time(
+            SourceDBClusterIdentifier=green, DBClusterIdentifier="copy", **clone
+        )
+        source.clusters.begin("copy")
+    else:
+        named = {"DBSnapshotIdentifier": "copy"}
+        once_available(source.api, source.api.create_db_snapshot, DBInstanceIdentifier=green, **named)
+        source.api.get_waiter("db_snapshot_available").wait(**named, WaiterConfig={"Delay": 1})
+        source.api.restore_db_instance_from_db_snapshot(DBInstanceIdentifier="copy", **named)
+        source.rds.wait_available("copy")
+    assert takes_writes(source.connect("copy"))
+    assert not source.leftovers(source.connect("copy"))
+
+
+@pytest.mark.parametrize(("program", "series"), [("mariadb", None), ("mysql", "8.4")])
+def test_mysql_names_a_memory_table_and_a_difference(make_region, program, series):
+    source = create_source(make_region, program, series=series)
+    shop = source.database
+    shop.ask("create table scratch (n int) engine = memory")
+    check_invalid(source, "shop.scratch is a MEMORY table")
+    shop.ask("alter table scratch engine = myisam")
+    deployment = Deployment(source).provisioned()
+    shop.ask("alter table scratch engine = memory")
+    shop.ask("insert into scratch values (1)")
+    deployment.database("Target").wait("select count(*) from scratch", 1)
+    once_available(source.api, source.api.reboot_db_instance, DBInstanceIdentifier=deployment.name("Target"))
+    source.rds.wait_available(deployment.name("Target"))
+    shop.ask("alter table scratch engine = myisam")
+    check_canceled(deployment, "`scratch` in shop differs (1 rows on the blue side, 0 on the green one)")
+    shop.ask("truncate scratch")
+    deployment.switch_over()
