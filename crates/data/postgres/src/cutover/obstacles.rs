@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engines::EngineError;
 
 use super::replication::NAME;
-use super::session::{RELATIONS, Session, databases};
+use super::session::{RELATIONS, Session, query_each_database};
 use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const BASELINE: &str = "public.blue_green_baseline";
@@ -65,10 +65,8 @@ async fn schema(
             .iter()
             .map(|row| (row.get(0), row.get(1))),
     );
-    for database in databases(server).await? {
-        let session = Session::open(server, &database).await?;
-        session.run("SET jit = off").await?;
-        schema.extend(session.rows(&query, &[]).await?.iter().map(|row| {
+    for (database, rows) in query_each_database(server, &query).await? {
+        schema.extend(rows.iter().map(|row| {
             (
                 format!("{} in {database}", row.get::<_, &str>(0)),
                 row.get(1),
@@ -126,12 +124,10 @@ pub(super) async fn find(
             THEN 'is newer than the deployment.' END
         FROM {RELATIONS} AND relkind = 'r'"
     );
-    for database in databases(server).await? {
+    for (_, rows) in query_each_database(server, &of_tables).await? {
         found.extend(
-            Session::open(server, &database)
-                .await?
-                .texts(&of_tables)
-                .await?,
+            rows.iter()
+                .filter_map(|row| row.get::<_, Option<String>>(0)),
         );
     }
     if is_published {

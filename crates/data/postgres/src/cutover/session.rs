@@ -1,5 +1,6 @@
 //! The administrator's sessions in users' databases.
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_engines::EngineError;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row};
@@ -10,6 +11,8 @@ use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const DOING: &str = "replicate between blue and green";
 
+/// A switchover's pause waits for these sessions, and they count towards `max_connections`.
+const DATABASES_AT_ONCE: usize = 4;
 /// The users' relations, as `c`. With the administrator's search path, `regclass` prints their schemas.
 pub(super) const RELATIONS: &str = "pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND c.relnamespace::regnamespace::text <> 'information_schema'";
 
@@ -63,4 +66,25 @@ pub(super) async fn databases(server: &RunningPostgres) -> Result<Vec<String>, E
         "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN ('template1', '{ADMIN_DATABASE}') ORDER BY 1"
     );
     texts(&*server.admin().await?, &sql).await
+}
+
+/// Each database's name, with its answer.
+pub(super) async fn query_each_database(
+    server: &RunningPostgres,
+    sql: &str,
+) -> Result<Vec<(String, Vec<Row>)>, EngineError> {
+    let queries = Vec::from_iter(
+        databases(server)
+            .await?
+            .into_iter()
+            .map(|database| async move {
+                let session = Session::open(server, &database).await?;
+                session.run("SET jit = off").await?;
+                Ok((database, session.rows(sql, &[]).await?))
+            }),
+    );
+    stream::iter(queries)
+        .buffered(DATABASES_AT_ONCE)
+        .try_collect()
+        .await
 }

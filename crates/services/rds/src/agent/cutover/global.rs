@@ -213,8 +213,9 @@ impl Step<'_> {
         wanted: &Position,
         within: Duration,
     ) -> Result<bool, StepError> {
-        let began = Instant::now();
-        while began.elapsed() < within {
+        // Counted from the first answer: a round trip may take longer than `within`, and the first question overtakes the log.
+        let mut began: Option<Instant> = None;
+        while began.is_none_or(|at| at.elapsed() < within) {
             let Some(theirs) = self
                 .position_in(
                     region,
@@ -227,6 +228,7 @@ impl Step<'_> {
             if self.server.excess(wanted, &theirs)?.is_none() {
                 return Ok(true);
             }
+            began.get_or_insert_with(Instant::now);
             sleep(POLL_EVERY).await;
         }
         Ok(false)
