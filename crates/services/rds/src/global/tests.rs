@@ -1,3 +1,5 @@
+//! The rules of a global cluster's record, without regions or servers.
+
 use std::collections::BTreeSet;
 
 use quorate_base::{RegionName, UnixMillis};
