@@ -14,7 +14,7 @@ from harness.poll import until
 from harness.proxies import Proxy
 from harness.region import Region
 
-ROWS_PER_MB = 4_000
+ROWS_PER_MB = 860
 BATCH_ROWS = 20_000
 WITHIN_S = 3_600
 # The load runs so long before the switchover, and after it.
@@ -23,11 +23,11 @@ MARGIN_S = 3
 
 def fill(source: Any, rows: int) -> None:
     with source.database.connect() as connection:
-        connection.execute("create table accounts (id int primary key, balance int not null, filler varchar(200))")
+        connection.execute("create table accounts (id int primary key, balance int not null, filler varchar(1024))")
         connection.execute("create table numbers (n int primary key)")
         connection.execute("insert into numbers values " + ",".join(f"({n})" for n in range(BATCH_ROWS)))
         for first in range(0, rows, BATCH_ROWS):
-            connection.execute(f"insert into accounts select {first} + n, 0, repeat(md5(concat(n)), 6) from numbers")
+            connection.execute(f"insert into accounts select {first} + n, 0, repeat(md5(concat(n)), 32) from numbers")
 
 
 def write(database: Any, rows: int, period_s: float, stop: threading.Event) -> list[float]:

@@ -26,7 +26,7 @@ from harness.region import Region
 CONNECTIONS = 16
 CLIENTS = (8, 64)
 CROWD_CONNECTIONS = 50
-LOGINS_PER_S = 32
+LOGINS_PER_S = 16
 SELECT = ["--select-only"]
 PREPARED = [*SELECT, "--protocol=prepared"]
 
