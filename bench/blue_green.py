@@ -14,7 +14,7 @@ from harness.poll import until
 from harness.proxies import Proxy
 from harness.region import Region
 
-ROWS_PER_MB = 860
+ROWS_PER_MB = 4_000
 BATCH_ROWS = 20_000
 WITHIN_S = 3_600
 # The load runs so long before the switchover, and after it.
@@ -23,11 +23,11 @@ MARGIN_S = 3
 
 def fill(source: Any, rows: int) -> None:
     with source.database.connect() as connection:
-        connection.execute("create table accounts (id int primary key, balance int not null, filler varchar(1024))")
+        connection.execute("create table accounts (id int primary key, balance int not null, filler varchar(200))")
         connection.execute("create table numbers (n int primary key)")
         connection.execute("insert into numbers values " + ",".join(f"({n})" for n in range(BATCH_ROWS)))
         for first in range(0, rows, BATCH_ROWS):
-            connection.execute(f"insert into accounts select {first} + n, 0, repeat(md5(concat(n)), 32) from numbers")
+            connection.execute(f"insert into accounts select {first} + n, 0, repeat(md5(concat(n)), 6) from numbers")
 
 
 def write(database: Any, rows: int, period_s: float, stop: threading.Event) -> list[float]:
@@ -58,7 +58,10 @@ def measure(source: Any, asked: argparse.Namespace) -> str:
         try:
             time.sleep(MARGIN_S)
             began = time.monotonic()
-            deployment.switch_over(timeout=300)
+            deployment.ask_switchover(SwitchoverTimeout=WITHIN_S)
+            until(lambda: deployment.describe()["Status"] != "SWITCHOVER_IN_PROGRESS", WITHIN_S, "it ends", pause=1)
+            if (found := deployment.describe())["Status"] != "SWITCHOVER_COMPLETED":
+                raise SystemExit(found["StatusDetails"])
             switchover_s = time.monotonic() - began
             time.sleep(MARGIN_S)
         finally:
