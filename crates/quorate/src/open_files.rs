@@ -4,7 +4,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 /// What a process asks for: more than the usual 1,024, which two pools of connections use up.
 const WANTED: u64 = 65_536;
-/// What a gateway keeps for its API, for calls to nodes, for its proxies' pools and for itself.
+/// The open files reserved for a gateway's API, for calls to nodes, for its proxies' pools and for itself.
 const KEPT: u64 = 6_000;
 
 /// Lets this process and its children open as many files as they need, as far as the system allows it.
