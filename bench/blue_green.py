@@ -58,7 +58,7 @@ def measure(source: Any, asked: argparse.Namespace) -> str:
         try:
             time.sleep(MARGIN_S)
             began = time.monotonic()
-            deployment.ask_switchover(SwitchoverTimeout=WITHIN_S)
+            deployment.ask_switchover()
             until(lambda: deployment.describe()["Status"] != "SWITCHOVER_IN_PROGRESS", WITHIN_S, "it ends", pause=1)
             if (found := deployment.describe())["Status"] != "SWITCHOVER_COMPLETED":
                 raise SystemExit(found["StatusDetails"])

@@ -271,3 +271,33 @@ def test_clusters_join_and_leave_by_the_rules_of_aws(both):
         assert site.database("shop").one("delete from t returning n") == 2
     us.api.delete_global_cluster(**renamed)
     assert eu.api.describe_global_clusters()["GlobalClusters"] == []
+
+
+def test_ten_global_clusters_switch_over_at_once(both):
+    us, eu = Clusters(both, US), Clusters(both, EU)
+    names = [f"shop{number}" for number in range(10)]
+
+    def wait_all(condition, what):
+        def holds():
+            return all(map(condition, eu.api.describe_global_clusters()["GlobalClusters"]))
+
+        until(holds, 2 * WITHIN_S, what, pause=1)
+
+    def is_connected(found):
+        return [it["SynchronizationStatus"] for it in found["GlobalClusterMembers"]] == ["connected"] * 2
+
+    for name in names:
+        source = us.create(name)["DBClusterArn"]
+        us.api.create_global_cluster(GlobalClusterIdentifier=name, SourceDBClusterIdentifier=source)
+        eu.api.create_db_cluster(GlobalClusterIdentifier=name, DBClusterIdentifier=name, Engine=eu.ENGINE)
+        eu.add(name, f"{name}-1", wait=False)
+    wait_all(is_connected, "all follow")
+    for name in names:
+        us.database(name).ask(f"create table t as select '{name}' as own")
+        target = eu.describe(name)["DBClusterArn"]
+        us.api.switchover_global_cluster(GlobalClusterIdentifier=name, TargetDbClusterIdentifier=target)
+    wait_all(lambda found: found["Status"] == "available" and is_connected(found), "all have switched")
+    for name in names:
+        eu.database(name).ask("update t set own = upper(own)")
+        wait_value(us.database(name), "select own from t", name.upper())
+        assert_read_only(us.database(name))

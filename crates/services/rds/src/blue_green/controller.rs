@@ -83,7 +83,7 @@ impl DeploymentController {
                     next.enter(Stage::Subscribing);
                 }
             }
-            (Stage::Comparing(deadline), _) if now >= *deadline => next.cancel("The green side did not catch up, or the tables were not compared, within SwitchoverTimeout."),
+            (Stage::Comparing(deadline), _) if now.0 >= deadline.0 + pair.stored.record.scan_ms => next.cancel("The green side did not catch up, or the tables were not compared, within SwitchoverTimeout."),
             (Stage::Closed(deadline, _), _) if now >= *deadline => next.cancel("The green side did not apply the last changes in time."),
             (Stage::Closed(_, epoch), Some((blue, _))) if blue.writer().is_none_or(|it| it.epoch != *epoch) => next.cancel("The blue side lost its writer."),
             (Stage::Opening, Some((blue, green))) if green.is_in_force(view)? => {

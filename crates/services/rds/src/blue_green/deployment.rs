@@ -13,6 +13,9 @@ use crate::model::{Instance, Tag};
 /// Id in the catalog: `BlueGreenDeploymentIdentifier`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Deployment {
+    /// The time of this stage that went into scanning tables. It holds up no client, so it does not count against the timeout.
+    #[serde(default)]
+    pub scan_ms: u64,
     /// `BlueGreenDeploymentName`.
     pub name: String,
     pub(crate) created_at: UnixMillis,

@@ -50,6 +50,7 @@ impl Pair {
 
     /// Enters a stage, and gives each side the access that it has there.
     pub(crate) fn enter(&mut self, stage: Stage) {
+        self.stored.record.scan_ms = 0;
         use Access::{Closed, Open, ReadOnly};
         let accesses = match stage {
             Stage::Comparing(_) => Some([Open, Closed]),

@@ -2,6 +2,7 @@
 //!
 //! Writes to a table are held until the green side has them all and both sides have a snapshot. The scans then hold up nobody.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_engines::{Cutover, TableKind, TableSpec};
@@ -21,6 +22,7 @@ pub(super) struct Comparison<'a> {
     pub(super) host: &'a AgentHost,
     pub(super) blue: &'a dyn Cutover,
     pub(super) green: &'a Side,
+    pub(super) is_scanning: AtomicBool,
 }
 
 impl Comparison<'_> {
@@ -101,10 +103,12 @@ impl Comparison<'_> {
             return Ok(None);
         }
         let (own, ticket) = (own?, ticket?.unwrap_or_default());
+        self.is_scanning.store(true, Ordering::Relaxed);
         let (blue, green) = tokio::try_join!(
             async { Ok(own.await?) },
             self.host.ask_writer(self.green, Request::Checksum(ticket))
         )?;
+        self.is_scanning.store(false, Ordering::Relaxed);
         Ok(green.map(|green| [blue, green]))
     }
 }

@@ -1,6 +1,7 @@
 //! The work of one side's writer in one stage of a blue/green deployment.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
@@ -18,6 +19,7 @@ const STEP_EVERY: Duration = Duration::from_millis(500);
 const FOLLOW_EVERY: Duration = Duration::from_secs(3);
 /// The longest that clients wait before a switchover is canceled.
 const CLOSED_MS_MAX: u64 = 10_000;
+const SCAN_SAMPLE_MS: u64 = 2_000;
 const SENTENCES_MAX: usize = 10;
 
 #[derive(Clone, PartialEq)]
@@ -147,6 +149,7 @@ impl Task {
                     Comparison {
                         host: &self.host,
                         blue: server.cutover(),
+                        is_scanning: false.into(),
                         green,
                     },
                 )
@@ -200,7 +203,8 @@ impl Task {
             sleep(POLL_EVERY).await;
         }
         sides.catch_up().await?;
-        if let Some(why) = summary(sides.differences().await?) {
+        let differences = tokio::select! { found = sides.differences() => found?, error = self.count_scans(sides) => return Err(error.into()) };
+        if let Some(why) = summary(differences) {
             return Ok(Some(why));
         }
         sides.catch_up().await?;
@@ -212,6 +216,21 @@ impl Task {
             self.writer.epoch,
         ))
         .await
+    }
+
+    /// Samples whether tables are being scanned, and records that time. It ends only with an error.
+    async fn count_scans(&self, sides: &Comparison<'_>) -> CatalogError {
+        let mut ticks = tokio::time::interval(Duration::from_millis(SCAN_SAMPLE_MS));
+        loop {
+            ticks.tick().await;
+            if sides.is_scanning.load(Ordering::Relaxed)
+                && let Err(error) = self
+                    .change(|pair| pair.stored.record.scan_ms += SCAN_SAMPLE_MS)
+                    .await
+            {
+                return error;
+            }
+        }
     }
 
     async fn hand_over(

@@ -39,6 +39,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         }
         check_source(context, &blue)?;
         let mut deployment = Deployment {
+            scan_ms: 0,
             name: name.to_owned(),
             created_at: UnixMillis::now(),
             tags: context.tags()?,

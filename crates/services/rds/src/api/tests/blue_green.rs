@@ -131,6 +131,16 @@ async fn a_late_switchover_is_canceled_and_ends_its_drain() {
 }
 
 #[tokio::test]
+async fn scans_do_not_count_against_the_timeout() {
+    let scene = Scene::at(Stage::Comparing(NOW)).await;
+    let scan = |pair: &mut Pair| pair.stored.record.scan_ms = LATER.0 - NOW.0;
+    scene.change(scan).await;
+    assert_eq!(scene.decide(NOW).await, Some(Stage::Comparing(NOW)));
+    assert_eq!(scene.decide(LATER).await, Some(Stage::Following));
+    assert_eq!(scene.pair().unwrap().stored.record.scan_ms, 0);
+}
+
+#[tokio::test]
 async fn a_replaced_blue_writer_cannot_open_the_green_side() {
     let scene = Scene::at(Stage::Closed(LATER, Epoch::FIRST)).await;
     let late = scene.edit(|pair| pair.enter(Stage::Opening));
