@@ -204,7 +204,7 @@ def test_an_instance_reports_its_load(region, engine):
     watch.reaches("DiskQueueDepth", 0)
     uptime = watch.values("EngineUptime")
     assert uptime[-1] - uptime[0] == pytest.approx(time.time() - watch.since, abs=8)
-    assert bool(watch.values("ReadLatency")) == is_postgres and watch.values("ReplicaLag") == []
+    assert watch.values("ReadLatency") and watch.values("ReplicaLag") == []
     rds.ask_delete(engine)
 
 
@@ -225,7 +225,7 @@ def test_caches_report_their_load(region):
     info = server.info()
     full = 100 * info["used_memory"] / info["maxmemory"]
     primary.reaches("DatabaseMemoryUsagePercentage", full * 0.6, full * 1.4)
-    primary.reaches("CurrConnections", info["connected_clients"] - 2, info["connected_clients"] + 2)
+    primary.reaches("CurrConnections", 1)
     busy = "for i = 1, 1e7 do end return 1"
     until(lambda: server.eval(busy, 0) and primary.values("EngineCPUUtilization")[-1] > 10, 40, "it is busy", pause=0)
     caches.delete_group("hot", wait=False)

@@ -12,6 +12,7 @@ from harness.aws import client, error_of
 from harness.dynamodb import dynamodb, eventually, items_of, make_table, put
 from harness.models import model
 from harness.stacks import WITH_TOOLS, Stack, body, failing, get, resource, table
+from harness.watch import Watch
 from permissions.operations import offered
 
 pytestmark = pytest.mark.rotates(4, "details of stacks, beyond the main path")
@@ -147,6 +148,11 @@ def test_kinesis_gets_the_changes_of_a_table_without_a_stream(region):
         ]
 
     eventually(events, [("INSERT", "a"), ("MODIFY", "b")], "the records")
+    watch = Watch(region, "AWS/DynamoDB", TableName="sent", DelegatedOperation="PutRecords")
+    watch.since -= 120
+    watch.reaches("AgeOfOldestUnreplicatedRecord", 0, 60_000, within=90)
+    watch.sums_to("ConsumedChangeDataCaptureUnits", 2)
+    watch.reaches("ThrottledPutRecordCount", 0)
     assert "LatestStreamArn" not in api.describe_table(TableName="sent")["Table"]
     stack.deploy({"S": stream, "T": table(TableName="sent")})
     (shown,) = api.describe_kinesis_streaming_destination(TableName="sent")["KinesisDataStreamDestinations"]

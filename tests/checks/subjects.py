@@ -14,7 +14,7 @@ WORDS = {
     "cloudwatch": ("metrics",),
     "consensus": ("dynamodb_faults", "dynamodb_replacement", "region"),
     "control": ("multi_host", "region", "test_upgrade"),
-    "delivery": ("event_sources", "stacks_beside_moto"),
+    "delivery": ("event_sources", "notifications", "stacks_beside_moto"),
     "docs": ("manual", "multi_host_page"),
     "drills": ("prove",),
     "dynamo-files": ("dynamodb_transfers",),

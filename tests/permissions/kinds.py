@@ -41,7 +41,7 @@ _entity = partial(Kind, "iam", regions=(EAST,))
 
 KINDS = {
     "key": Kind("kms", small.key),
-    "db": _engine("rds", databases.instance, "DeleteDBInstance", arns=("arn", "backups")),
+    "db": _engine("rds", databases.instance, "DeleteDBInstance", arns=("arn", "backups", "insights")),
     "cluster": _engine("rds", databases.cluster, "DeleteDBCluster"),
     "writer": _engine("rds", databases.writer),
     "group": _engine("elasticache", caches.group, "DeleteReplicationGroup"),

@@ -43,9 +43,16 @@ def instance(site):
     api, named = site.api("rds"), {"DBInstanceIdentifier": site.name}
     backups = {"BackupRetentionPeriod": 1, "TagSpecifications": [{"ResourceType": "auto-backup", "Tags": site.tags}]}
     made = api.create_db_instance(
-        **named, **INSTANCE, **_encrypted(site), **backups, MasterUserPassword=PASSWORD, DBName="shop"
+        **named,
+        **INSTANCE,
+        **_encrypted(site),
+        **backups,
+        MasterUserPassword=PASSWORD,
+        DBName="shop",
+        EnablePerformanceInsights=True,
     )["DBInstance"]
     spellings = {"arn": made["DBInstanceArn"], "id": made["DbiResourceId"]}
+    spellings["insights"] = arn("pi", f"metrics/rds/{made['DbiResourceId']}")
     if site.is_spare:
         return spellings
     found = _available(site, "DBInstance")

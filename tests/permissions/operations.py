@@ -17,6 +17,7 @@ SERVICES = {
     "IAM": "iam",
     "KMS": "kms",
     "Lambda": "lambda",
+    "Performance Insights": "pi",
     "RDS": "rds",
     "RDS Data API": "rds-data",
     "Resource Groups Tagging API": "resourcegroupstaggingapi",

@@ -47,6 +47,7 @@ _SLOTS = {
         "PhysicalResourceId": by("part", "stack"),
     },
     "lambda": {"UUID": by("name", "mapping"), "Resource": by("arn", "mapping"), "EventSourceArn": by("arn", "stream")},
+    "pi": {"Identifier": by("id", "db")},
     "resourcegroupstaggingapi": {
         "ResourceARNList": by("arn", "table", "pg", "proxy", "cache-pg", "secret", "alarm", "key")
     },
@@ -218,13 +219,15 @@ NO_SLOTS = words(
     """AccessKeyId AlarmContributorId CacheNodeIdsToReboot CacheNodeIdsToRemove DatabaseName DBName ExpectedRevisionId
     GrantId IndexName LogFileName MoveToVersionId NodeGroupId PolicyName PolicyNames PrimaryClusterId
     RemoveFromVersionId ScheduledActionName ScheduledActionNames ShardId SnapshottingClusterId targetName
-    ThresholdMetricId transactionId UserGroupIdsToRemove VersionId TargetGroupName """
+    ThresholdMetricId transactionId UserGroupIdsToRemove VersionId TargetGroupName GroupIdentifier """
     # Names to give, and places in lists.
     """BackupName CreateGrant.Name CreateUser.UserName ExclusiveStartBackupArn ExclusiveStartGlobalTableName
     ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName FinalDBSnapshotIdentifier
     FinalSnapshotIdentifier FinalSnapshotName NewDBClusterIdentifier NewDBInstanceIdentifier NewGroupName NewUserName
     RoleSessionName CreateChangeSet.ChangeSetName ExportName LogicalResourceId NewDBProxyName NewDBProxyEndpointName
     NewName NewGlobalClusterIdentifier """
+    # A rule has no tags. test_insights_keys.py checks its ARN.
+    "RuleName "
     # Words.
     """ActionNames AttributeName CallerArn CharacterSetName EngineName ExpressionAttributeNames ExternalId FeatureName
     GetAction.id MetricName NcharCharacterSetName PolicyArns RegionName ResourceArns ServiceName SourceIdentifier

@@ -127,6 +127,15 @@ _VALUES = {
         "AttributeName": "restore",
         "Mode": "async",
     },
+    "pi": {
+        "ServiceType": "RDS",
+        "StartTime": "2026-01-01T00:00:00Z",
+        "EndTime": "2026-01-01T01:00:00Z",
+        "Metric": "db.load.avg",
+        "MetricQueries": [{"Metric": "db.load.avg"}],
+        "GroupBy": {"Group": "db.sql"},
+        "Group": "db.sql",
+    },
     "rds-data": {"sql": SELECT, "BatchExecuteStatement.sql": "insert into notes values ('more')"},
 }
 VALUES = {service: by_word(table) for service, table in _VALUES.items()}

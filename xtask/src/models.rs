@@ -129,7 +129,11 @@ fn input(
     let mut fields =
         String::from("use quorate_wire::frame::Member;\n\n#[rustfmt::skip]\npub struct Input {\n");
     let mut code = String::from("}\n\nquorate_wire::input! {\n");
-    for (name, kinds) in types {
+    for (name, mut kinds) in types {
+        // Operations may share a name for lists of different things.
+        if kinds.contains("Vec<serde_json::Value>") {
+            kinds.remove("Vec<String>");
+        }
         ensure!(kinds.len() == 1, "{name} has several types: {kinds:?}");
         let field = name.to_snake_case();
         fields += &format!(

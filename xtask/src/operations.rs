@@ -52,6 +52,10 @@ const SERVICES: &[(&str, &[&str])] = &[
     ("IAM", &["crates/services/iam/src/api/model.rs"]),
     ("KMS", &["crates/services/kms/src/api/model.rs"]),
     ("Lambda", &["crates/services/delivery/src/api/model.rs"]),
+    (
+        "Performance Insights",
+        &["crates/services/insights/src/api/model.rs"],
+    ),
     ("RDS", &["crates/services/rds/src/api/dispatch.rs"]),
     ("RDS Data API", &["crates/services/data-api/src/service.rs"]),
     (

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use quorate_elasticache::agent::CacheLogs;
+use quorate_region::transport::Router;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -38,6 +40,7 @@ pub(crate) struct Agents {
     rds: Arc<quorate_rds::agent::AgentHost>,
     aurora: Arc<quorate_aurora::agent::AuroraHost>,
     caches: Arc<quorate_elasticache::agent::AgentHost>,
+    insights: quorate_insights::InsightsRegion,
     threads: Threads,
     /// Members of clusters wait for files on volumes, which may take for ever.
     member_threads: Threads,
@@ -48,8 +51,13 @@ impl Agents {
         rds: Arc<quorate_rds::agent::AgentHost>,
         aurora: Arc<quorate_aurora::agent::AuroraHost>,
         caches: Arc<quorate_elasticache::agent::AgentHost>,
+        parts: &AgentParts<'_>,
+        router: &mut Router,
     ) -> std::io::Result<Agents> {
+        quorate_insights::route_sessions(&rds, router);
+        crate::log_exports::route(rds.clone(), CacheLogs::new(caches.clone()), router);
         Ok(Agents {
+            insights: crate::monitoring::insights_on_node(parts),
             rds,
             aurora,
             caches,
@@ -62,6 +70,10 @@ impl Agents {
     pub(crate) fn spawn_upkeep(&self, tasks: &mut JoinSet<()>, engines: HostEngines) {
         tasks.spawn(quorate_aurora::agent::run_segments(self.aurora.clone()));
         tasks.spawn(self.rds.clone().answer_logins());
+        tasks.spawn(self.threads.run(quorate_insights::sample_sessions(
+            self.rds.clone(),
+            self.insights.clone(),
+        )));
         tasks.spawn(
             self.threads
                 .run(quorate_rds::agent::report_metrics(self.rds.clone())),

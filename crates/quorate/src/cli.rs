@@ -10,6 +10,7 @@ mod prove;
 mod recovery;
 mod region;
 mod serve;
+mod top;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -36,6 +37,7 @@ pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
 pub(crate) use region::{OfficeOptions, ProcessOption, RegionArgs, RegionCommand};
 pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, Publish, UpArgs};
+pub(crate) use top::TopArgs;
 
 /// AWS's database services on your own machines, with the replication done for real.
 #[derive(Debug, Parser)]
@@ -108,6 +110,8 @@ enum Command {
     Engine(EngineArgs),
     /// Show which parameters of RDS's and ElastiCache's calls take effect, are only stored, or are refused
     Members(MembersArgs),
+    /// Show a DB instance's load by wait and statement, and who blocks whom
+    Top(TopArgs),
     /// Manage access keys of the API
     Keys(KeysArgs),
     /// Show who changed what, and which calls were refused
@@ -407,6 +411,7 @@ async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
         Command::Engine(args) => commands::engine(args).await?,
         Command::Members(args) => commands::members(&args)?,
         Command::Connect(args) => commands::connect(args).await?,
+        Command::Top(args) => commands::top(args).await?,
         Command::Audit(args) => commands::audit(args).await?,
         Command::Keys(args) => commands::keys(args).await?,
         Command::Ca(args) => commands::ca(&args)?,

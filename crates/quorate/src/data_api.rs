@@ -16,6 +16,7 @@ use quorate_wire::access::{Depth, Need, unavailable};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Call, Service, Side};
 
+#[derive(Clone)]
 pub(crate) struct LiveDirectory {
     pub(crate) regions: Vec<GatewayRegion>,
     pub(crate) endpoint_address: IpAddr,
@@ -24,6 +25,23 @@ pub(crate) struct LiveDirectory {
 }
 
 impl LiveDirectory {
+    pub(crate) async fn secret_needs(
+        &self,
+        call: &Call,
+        secret: &str,
+    ) -> Result<Vec<Need>, FrontDoorError> {
+        let reading = value_call(call, secret);
+        if self.is_forwarded(&reading) {
+            return Ok(vec![Need::anywhere("secretsmanager:GetSecretValue")]);
+        }
+        let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
+        // The others are steps that Secrets Manager takes.
+        if let Some(own) = needs.first_mut() {
+            *own = own.clone().via("rds-data");
+        }
+        Ok(needs)
+    }
+
     fn is_forwarded(&self, call: &Call) -> bool {
         self.forwarder.serves(self.secrets.signing_name()) && self.secrets.side(call) == Side::There
     }
@@ -31,6 +49,10 @@ impl LiveDirectory {
 
 #[async_trait]
 impl Directory for LiveDirectory {
+    fn is_for_console(&self) -> bool {
+        false
+    }
+
     async fn writer(&self, call: &Call, arn: &str) -> Result<Writer, Refusal> {
         let off = || Refusal::NotEnabled(arn.to_owned());
         let region = self
@@ -69,17 +91,8 @@ impl Directory for LiveDirectory {
         cluster: &str,
         secret: &str,
     ) -> Result<Vec<Need>, FrontDoorError> {
-        let (arn, reading) = (cluster.to_ascii_lowercase(), value_call(call, secret));
-        let mut needs = if self.is_forwarded(&reading) {
-            vec![Need::anywhere("secretsmanager:GetSecretValue")]
-        } else {
-            let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
-            // The others are steps that Secrets Manager takes.
-            if let Some(own) = needs.first_mut() {
-                *own = own.clone().via("rds-data");
-            }
-            needs
-        };
+        let arn = cluster.to_ascii_lowercase();
+        let mut needs = self.secret_needs(call, secret).await?;
         let region = self.regions.iter().find(|it| *it.name() == call.region);
         let stored = region
             .zip(arn.rsplit(':').next())

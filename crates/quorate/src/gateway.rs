@@ -11,7 +11,7 @@ use quorate_cloudwatch::History;
 use quorate_console::{Console, ConsoleConfig};
 use quorate_control::{EndpointPorts, Links, follow_directory};
 use quorate_data_api::DataService;
-use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionFigures, Usage};
+use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionFigures};
 use quorate_dynamodb::routing::{PartitionCalls, Routes};
 use quorate_dynamodb::throttle::Limits;
 use quorate_elasticache::api::{ElastiCacheRegion, ElastiCacheService};
@@ -66,15 +66,8 @@ impl Services {
         let routes = Arc::new(Routes::new(catalog.view().clone()));
         let calls = PartitionCalls::new(region.caller.clone(), routes);
         let calls = Arc::new(calls.reading_from(config.eventual_reads()));
-        let (history, usage) = (
-            monitoring::history_of(region, config),
-            Arc::new(Usage::default()),
-        );
-        tokio::spawn(
-            usage
-                .clone()
-                .report(catalog.view().clone(), history.recorder.clone()),
-        );
+        let history = monitoring::history_of(region, config);
+        let usage = monitoring::table_usage(region, &history);
         self.histories.push((region.clone(), history));
         self.dynamodb.push(DynamoDbRegion {
             usage,
@@ -324,7 +317,7 @@ impl Gateway {
         follow_metrics(&metrics, &histories);
         let mut services: Vec<Arc<dyn Service>> = vec![
             secrets,
-            Arc::new(DataService::start(Box::new(directory))),
+            Arc::new(DataService::start(Box::new(directory.clone()))),
             Arc::new(RdsService::new(rds)),
             Arc::new(ElastiCacheService::new(caches)),
             Arc::new(dynamodb),
@@ -334,14 +327,15 @@ impl Gateway {
         monitoring::add_services(&mut services, &histories, config, &forwarder)?;
         let gate = crate::access::add_services(&mut services, regions, config);
         let clients =
-            crate::outbound::add_services(&mut services, regions, config, &gate, &forwarder);
+            crate::outbound::add_services(&mut services, &histories, config, &gate, &forwarder);
+        crate::log_exports::start(&histories, &clients);
         crate::proxies::start(&histories, &clients, config, &gate, &relay, stop)?;
         regions
             .iter()
             .for_each(|region| follow(region, &relay, door, config, stop));
         let console = ConsoleConfig {
             site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
-            services: services.clone(),
+            services: crate::console::with_query_service(&services, directory),
             gate: gate.clone(),
             networks: config.console_networks(),
         };

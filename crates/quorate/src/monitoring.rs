@@ -1,25 +1,25 @@
-//! Metrics, alarms and auto scaling, wired into nodes and gateways.
+//! Metrics, Performance Insights, notifications and auto scaling, wired into nodes and gateways.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use anyhow::Context;
-use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderValue, Method};
+use quorate_dynamodb::api::Usage;
+use quorate_insights::{HistoryCopy, InsightsRegion, InsightsService, SessionsService};
+use quorate_rds::events::ResourceOwner;
 use tokio::task::JoinSet;
 
 use quorate_autoscaling::{AutoScalingService, ScalingRegion, WithReplicaScaling};
-use quorate_base::{Arn, Boxed};
-use quorate_cloudwatch::{CloudWatchService, History, Keeper, Notifier, WatchRegion};
-use quorate_gateway::forward::{DEFAULT, Forwarder, Webhook};
+use quorate_cloudwatch::{CloudWatchService, History, Keeper, WatchRegion};
+use quorate_gateway::forward::Forwarder;
 use quorate_installation::config::Config;
 use quorate_installation::reach::GatewayRegion;
 use quorate_metrics::Recorder;
 use quorate_region::transport::Router;
 use quorate_views::metrics::record_status;
-use quorate_wire::service::{Call, Service};
+use quorate_wire::service::Service;
 
 use crate::agents::AgentParts;
+use crate::notifications::Events;
+use crate::topics::Topics;
 
 /// Has a node send its samples. A voter also keeps a copy of the history, whose upkeep is returned: that depends on the date.
 pub(crate) fn of_node(
@@ -39,14 +39,26 @@ pub(crate) fn of_node(
         .info
         .voter
         .then(|| Keeper::new(parts.folder.join("metrics"), router))?;
-    Some(keeper.run(voters, own.caller.clone(), parts.config.scaling_minute_s))
+    let minute_s = parts.config.scaling_minute_s;
+    let metrics = keeper.run(voters, own.caller.clone(), minute_s);
+    let samples = HistoryCopy::new(parts.folder.join("insights"), own.cipher.clone(), router).run(
+        insights_on_node(parts),
+        own.info.id.clone(),
+        minute_s,
+    );
+    Some(async {
+        tokio::join!(metrics, samples);
+    })
 }
 
 /// A gateway's way to a region's history, with the tasks that feed it.
 pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<History> {
     let recorder = Recorder::new(config.scaling_minute_s);
     tokio::spawn(record_status(
-        region.name().clone(),
+        ResourceOwner {
+            region: region.name().clone(),
+            account: config.account_id.clone(),
+        },
         region.remote.clone(),
         region.surveyor(),
         recorder.clone(),
@@ -67,13 +79,29 @@ pub(crate) fn add_services(
     config: &Config,
     forwarder: &Arc<Forwarder>,
 ) -> anyhow::Result<()> {
-    let notifier = Arc::new(Actions::new(config, forwarder.clone())?);
+    let notifier = Arc::new(Topics::new(config, forwarder.clone())?);
+    for (region, history) in regions {
+        tokio::spawn(quorate_delivery::publish_events(
+            region.remote.catalog(),
+            Events(notifier.clone()),
+            history.recorder.clone(),
+        ));
+    }
+    let insights = InsightsService(
+        regions
+            .iter()
+            .map(|(region, _)| insights_of(region))
+            .collect(),
+    );
+    services.push(Arc::new(SessionsService(insights.clone())));
+    services.push(Arc::new(insights));
     let watched = regions.iter().map(|(region, history)| WatchRegion {
         name: region.name().clone(),
         account: config.account_id.clone(),
         catalog: region.remote.catalog(),
         history: history.clone(),
         notifier: notifier.clone(),
+        rules: Some(Arc::new(insights_of(region))),
     });
     services.push(Arc::new(CloudWatchService::start(
         watched.map(Arc::new).collect(),
@@ -97,84 +125,36 @@ pub(crate) fn add_services(
     Ok(())
 }
 
-/// The actions of alarms. Only the configuration names a URL: an alarm chooses among those.
-struct Actions {
-    webhooks: BTreeMap<String, Webhook>,
-    forwarder: Arc<Forwarder>,
-}
-
-impl Actions {
-    fn new(config: &Config, forwarder: Arc<Forwarder>) -> anyhow::Result<Actions> {
-        let mut webhooks = BTreeMap::new();
-        for (topic, url) in &config.alarm_webhooks {
-            let webhook = Webhook::parse(url).with_context(|| {
-                format!("alarm_webhooks.{topic}: must be an http or https URL without a user")
-            })?;
-            webhooks.insert(topic.clone(), webhook);
-        }
-        Ok(Actions {
-            webhooks,
-            forwarder,
-        })
-    }
-
-    async fn publish(&self, topic: Arn, message: &str) -> Result<(), String> {
-        let members = [
-            ("Action", "Publish"),
-            ("Version", "2010-03-31"),
-            ("TopicArn", &topic.to_string()),
-            ("Message", message),
-        ];
-        let call = Call {
-            body: form_urlencoded::Serializer::new(String::new())
-                .extend_pairs(members)
-                .finish()
-                .into(),
-            region: topic.region,
-            account: topic.account,
-            access_key: String::new(),
-            request_id: String::new(),
-            method: Method::POST,
-            target: String::from("/"),
-            headers: HeaderMap::from_iter([(
-                CONTENT_TYPE,
-                HeaderValue::from_static("application/x-www-form-urlencoded"),
-            )]),
-            decoded: Default::default(),
-        };
-        let status = self
-            .forwarder
-            .call("sns", call)
-            .await
-            .map_err(|error| error.message)?
-            .status();
-        status
-            .is_success()
-            .then_some(())
-            .ok_or_else(|| format!("SNS answered with {status}."))
+pub(crate) fn insights_of(region: &GatewayRegion) -> InsightsRegion {
+    InsightsRegion {
+        name: region.name().clone(),
+        catalog: region.remote.catalog(),
+        voters: region.identity.map.voters().cloned().collect(),
+        caller: region.caller.clone(),
     }
 }
 
-impl Notifier for Actions {
-    fn notify<'a>(&'a self, action: &'a str, message: &'a str) -> Boxed<'a, Result<bool, String>> {
-        Box::pin(async move {
-            let Some(topic) = action
-                .parse::<Arn>()
-                .ok()
-                .filter(|arn| arn.service == "sns")
-            else {
-                return Ok(false);
-            };
-            match self
-                .webhooks
-                .get(&topic.resource)
-                .or(self.webhooks.get(DEFAULT))
-            {
-                Some(webhook) => webhook.post(message).await?,
-                None if self.forwarder.serves("sns") => self.publish(topic, message).await?,
-                None => return Ok(false),
-            }
-            Ok(true)
-        })
+pub(crate) fn insights_on_node(parts: &AgentParts<'_>) -> InsightsRegion {
+    let own = parts.own;
+    InsightsRegion {
+        name: own.info.id.zone().region(),
+        catalog: parts.catalog.clone(),
+        voters: own.identity.map.voters().cloned().collect(),
+        caller: own.caller.clone(),
     }
+}
+
+/// A gateway's counts of DynamoDB's requests, with the tasks that store them.
+pub(crate) fn table_usage(region: &GatewayRegion, history: &History) -> Arc<Usage> {
+    let usage = Arc::new(Usage::default());
+    tokio::spawn(usage.clone().report(
+        region.remote.catalog().view().clone(),
+        history.recorder.clone(),
+    ));
+    tokio::spawn(quorate_insights::store_hot_keys(
+        usage.clone(),
+        insights_of(region),
+        history.recorder.clone(),
+    ));
+    usage
 }

@@ -52,7 +52,7 @@ pub(crate) struct Own {
     pub(crate) info: NodeInfo,
     voters: Vec<Voter>,
     /// Seals its stores.
-    cipher: Cipher,
+    pub(crate) cipher: Cipher,
     data_key: quorate_seal::Key,
     pub(crate) caller: Arc<Caller>,
 }
@@ -96,6 +96,7 @@ impl Own {
         folder: &Path,
         config: &Config,
         catalog: &Catalog,
+        recorder: &Recorder,
     ) -> anyhow::Result<Arc<PartitionHost>> {
         let host = |folder| HostConfig {
             cipher: self.cipher.clone(),
@@ -111,6 +112,7 @@ impl Own {
             },
             eventual_delay: Duration::from_millis(config.dynamodb_eventual_delay_ms),
             stream_retention: Duration::from_millis(config.dynamodb_stream_retention_ms),
+            recorder: recorder.clone(),
             has_archive: config.archive.is_some(),
         };
         let open = async |folder: PathBuf| {
@@ -215,9 +217,11 @@ pub(crate) async fn run(
     let aurora = aurora_agent(&folder, &config, &rds, &segments, &own, archive.clone());
     let caches = cache_agent(&parts)?;
     caches.route(&mut router);
-    let dynamodb = own.open_dynamodb(&folder, &config, &catalog).await?;
+    let dynamodb = own
+        .open_dynamodb(&folder, &config, &catalog, parts.recorder)
+        .await?;
     dynamodb.route(&mut router);
-    let agents = Agents::new(rds, aurora, caches)?;
+    let agents = Agents::new(rds, aurora, caches, &parts, &mut router)?;
     let has_time = CancellationToken::new();
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http::Response;
 use quorate_base::Boxed;
 use quorate_cloudformation::{CloudFormationService, StackRegion};
+use quorate_cloudwatch::History;
 use quorate_control::{CatalogError, View};
 use quorate_delivery::{DeliveryRegion, KinesisDestination, MappingService};
 use quorate_gateway::forward::Forwarder;
@@ -166,7 +167,7 @@ fn destinations(view: &View) -> Result<Vec<KinesisDestination>, CatalogError> {
 /// Adds them above a gateway's other services, and returns a client for each region.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn Service>>,
-    regions: &[GatewayRegion],
+    regions: &[(GatewayRegion, Arc<History>)],
     config: &Config,
     gate: &Arc<Gate>,
     forwarder: &Arc<Forwarder>,
@@ -184,18 +185,19 @@ pub(crate) fn add_services(
         actor: Actor::default(),
         route: Route::Public,
     };
-    let stacks = regions.iter().map(|region| StackRegion {
+    let stacks = regions.iter().map(|(region, _)| StackRegion {
         catalog: region.remote.catalog(),
         client: client(region),
         skips_other_types: config.skip_other_types,
         pythons: pythons(config),
     });
-    let feeds = regions.iter().map(|region| DeliveryRegion {
+    let feeds = regions.iter().map(|(region, history)| DeliveryRegion {
+        recorder: history.recorder.clone(),
         catalog: region.remote.catalog(),
         client: client(region),
         destinations,
     });
-    let clients = Vec::from_iter(regions.iter().map(client));
+    let clients = Vec::from_iter(regions.iter().map(|(region, _)| client(region)));
     services.push(Arc::new(MappingService::start(feeds)));
     services.push(Arc::new(TaggingService(clients.clone())));
     services.push(Arc::new(CloudFormationService::start(stacks)));

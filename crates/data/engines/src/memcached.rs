@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sys::resource::{Resource, getrlimit};
@@ -66,6 +67,8 @@ pub struct MemcachedServer {
 /// A started server.
 #[derive(Debug)]
 pub struct RunningMemcached {
+    /// The connections that `stats` has made.
+    polls: AtomicU64,
     process: EngineProcess,
     listen: SocketAddr,
     socket: Option<PathBuf>,
@@ -120,6 +123,7 @@ impl MemcachedServer {
             process,
             listen: config.listen,
             socket: self.socket(config),
+            polls: AtomicU64::new(0),
         };
         running.wait_ready(within).await?;
         Ok(running)
@@ -180,7 +184,13 @@ impl RunningMemcached {
         self.socket.as_deref()
     }
 
-    /// What the server tells of itself.
+    /// The number of the agent's connections so far.
+    #[must_use]
+    pub fn polls(&self) -> u64 {
+        self.polls.load(Ordering::Relaxed)
+    }
+
+    /// The server's statistics.
     ///
     /// # Errors
     /// [`EngineError::Io`] when it does not answer in time.
@@ -195,6 +205,9 @@ impl RunningMemcached {
         let late = || io::Error::from(io::ErrorKind::TimedOut);
         asked
             .unwrap_or_else(|_| Err(late()))
+            .inspect(|_| {
+                self.polls.fetch_add(1, Ordering::Relaxed);
+            })
             .map_err(EngineError::io(format!("ask {} for stats", self.listen)))
     }
 

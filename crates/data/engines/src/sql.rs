@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 
 use crate::Cutover;
+use crate::SessionMonitor;
 use crate::{
     Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation, SettingsTaken,
 };
@@ -48,12 +49,16 @@ pub struct Activity {
     pub hits: f64,
     /// The total of pages that were read.
     pub reads: f64,
-    /// The total time of those reads.
-    pub read_s: Option<f64>,
+    /// The reads that were timed.
+    pub read_time: Option<IoTime>,
     /// The total of pages that were written.
     pub writes: Option<f64>,
-    /// The total time of those writes.
-    pub write_s: Option<f64>,
+    /// The writes that were timed.
+    pub write_time: Option<IoTime>,
+    /// The total from all connections.
+    pub received_bytes: Option<f64>,
+    /// The total to all connections.
+    pub sent_bytes: Option<f64>,
     /// The size of a page.
     pub page_bytes: f64,
     /// PostgreSQL: the age of the oldest transaction id that is not frozen.
@@ -62,11 +67,38 @@ pub struct Activity {
     pub history_length: Option<f64>,
 }
 
+/// Totals of reads, or of writes.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct IoTime {
+    /// Their number.
+    pub operations: f64,
+    /// Their time.
+    pub seconds: f64,
+}
+
+/// The size of a server's transaction log. Each engine has some of the figures.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LogUsage {
+    /// The binary log on disk.
+    pub binlog_bytes: Option<f64>,
+    /// The WAL on disk.
+    pub wal_bytes: Option<f64>,
+    /// The end of the WAL, in bytes.
+    pub wal_position: Option<f64>,
+    /// The WAL that users' oldest replication slot retains.
+    pub slot_lag_bytes: Option<f64>,
+    /// The files of users' replication slots.
+    pub slot_bytes: Option<f64>,
+}
+
 /// A running server. Errors are those of its statements, its process and its files.
 #[async_trait]
 pub trait SqlServer: Any + Send + Sync {
     /// Its process.
     fn process(&self) -> &EngineProcess;
+
+    /// Opens a connection that watches its users' sessions.
+    async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError>;
 
     /// Its part in switchovers.
     fn cutover(&self) -> &dyn Cutover;
@@ -103,6 +135,9 @@ pub trait SqlServer: Any + Send + Sync {
 
     /// Reads its statistics.
     async fn activity(&self) -> Result<Activity, EngineError>;
+
+    /// Measures its transaction log.
+    async fn log_usage(&self) -> Result<LogUsage, EngineError>;
 
     /// Measures the temporary files of all sessions.
     async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError>;

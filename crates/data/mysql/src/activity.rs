@@ -1,22 +1,27 @@
 //! A server's statistics, and the size of its buffer pool.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 
-use quorate_engines::{Activity, EngineError};
+use nix::fcntl::OFlag;
+use quorate_engines::{Activity, EngineError, IoTime};
 
 use crate::running::RunningMysql;
+use crate::standby::USER_PREFIX;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
 const DOING: &str = "read the statistics";
-const STATUS: &str =
-    "SHOW GLOBAL STATUS WHERE variable_name = 'Connections' OR variable_name LIKE 'Innodb%'";
+const STATUS: &str = "SHOW GLOBAL STATUS WHERE variable_name IN ('Connections', 'Bytes_received', 'Bytes_sent') OR variable_name LIKE 'Innodb%'";
 /// MySQL has these here, and MariaDB in its status.
 const INNODB: &str = "SELECT name, CAST(count AS CHAR) FROM information_schema.innodb_metrics WHERE name IN ('lock_deadlocks', 'trx_rseg_history_len')";
 
 pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError> {
     let users = format!(
         "SELECT COUNT(*), COUNT(info), COUNT(IF(state LIKE 'Waiting for%lock', 1, NULL)) FROM information_schema.processlist
-         WHERE user NOT IN ('{ADMIN_USER}', '{REPLICATION_USER}', 'system user', 'event_scheduler')"
+         WHERE user NOT IN ('{ADMIN_USER}', '{REPLICATION_USER}', 'system user', 'unauthenticated user', 'event_scheduler') AND user NOT LIKE '{USER_PREFIX}%'"
     );
     let (connections, active, locked): (f64, f64, f64) =
         mysql_async::from_row(server.ask(DOING, &users).await?.remove(0));
@@ -30,7 +35,15 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
     let figure = |name: &str| figures.get(name)?.as_ref()?.parse::<f64>().ok();
     let sum = |names: &[&str]| names.iter().filter_map(|name| figure(name)).sum::<f64>();
     let reads = sum(&["Innodb_buffer_pool_reads"]);
+    let file = server.paths().io_totals();
+    let [read_time, write_time] = quorate_engines::blocking(move || io_totals(&file))
+        .await
+        .map_err(EngineError::io(DOING))?;
     Ok(Activity {
+        read_time,
+        write_time,
+        received_bytes: figure("Bytes_received"),
+        sent_bytes: figure("Bytes_sent"),
         connections,
         active,
         blocked: locked + sum(&["Innodb_row_lock_current_waits"]),
@@ -48,6 +61,36 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
         history_length: figure("Innodb_history_list_length").or(figure("trx_rseg_history_len")),
         ..Activity::default()
     })
+}
+
+/// Of reads and of writes. A server without our module has none.
+fn io_totals(file: &Path) -> io::Result<[Option<IoTime>; 2]> {
+    // The folder belongs to the engine's account.
+    let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
+    let mut bytes = [[[0; 8]; 2]; 2];
+    match File::options()
+        .read(true)
+        .custom_flags(flags.bits())
+        .open(file)
+        .and_then(|mut file| file.read_exact(bytes.as_flattened_mut().as_flattened_mut()))
+    {
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof
+            ) =>
+        {
+            Ok([None; 2])
+        }
+        read => read.map(|()| {
+            bytes.map(|[count, ns]| {
+                Some(IoTime {
+                    operations: u64::from_ne_bytes(count) as f64,
+                    seconds: u64::from_ne_bytes(ns) as f64 / 1e9,
+                })
+            })
+        }),
+    }
 }
 
 impl RunningMysql {

@@ -50,6 +50,7 @@ mod repair;
 mod replay;
 mod running;
 mod server;
+mod sessions;
 mod sql;
 mod standby;
 mod standing;

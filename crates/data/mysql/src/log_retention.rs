@@ -109,6 +109,14 @@ async fn measure_files(server: &RunningMysql) -> Result<Vec<LogFile>, EngineErro
         .map_err(EngineError::io("measure the binary log"))
 }
 
+pub(crate) async fn log_bytes(server: &RunningMysql) -> Result<u64, EngineError> {
+    Ok(measure_files(server)
+        .await?
+        .iter()
+        .map(|file| file.bytes)
+        .sum())
+}
+
 /// Bytes of the logs within `binlog retention hours`.
 pub(crate) async fn retained_bytes(server: &RunningMysql) -> Result<u64, EngineError> {
     let retention_s = configured(server, RETENTION).await?.saturating_mul(HOUR_S);

@@ -145,6 +145,11 @@ impl MysqlPaths {
         self.root().join("tmp")
     }
 
+    /// Written by `module/io_timing.h`.
+    pub(crate) fn io_totals(&self) -> PathBuf {
+        self.folder.socket().join("io-totals")
+    }
+
     /// The server's log.
     #[must_use]
     pub fn log(&self) -> PathBuf {

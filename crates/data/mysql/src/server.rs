@@ -132,7 +132,9 @@ impl MysqlServer {
         if let Some(module) = &additions.in_step {
             let mut preload = OsString::from("LD_PRELOAD=");
             preload.push(module);
-            command.extend(["/usr/bin/env".into(), preload]);
+            let mut totals = OsString::from("QUORATE_IO_TOTALS=");
+            totals.push(paths.io_totals());
+            command.extend(["/usr/bin/env".into(), preload, totals]);
         }
         command.extend([self.host.install.server.clone().into(), defaults]);
         command.extend(self.host.install.options());

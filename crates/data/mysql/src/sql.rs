@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use quorate_engines::Cutover;
 use quorate_engines::{
-    Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
-    SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    Activity, Checksums, Cutover, EngineError, EngineProcess, ExitKind, LogPlace, LogUsage, Logged,
+    Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
 };
 use rand::RngCore;
 
+use crate::sessions::Monitor;
 use crate::{
     MysqlUpgrade, PasswordHash, RunningMysql, follow_state, go_on_alone, is_log_read_by_users,
     keep_up, set_master_password, temporary, wait_for_standby,
@@ -30,6 +30,13 @@ pub fn admin_password() -> String {
 
 #[async_trait]
 impl SqlServer for RunningMysql {
+    async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError> {
+        Ok(Box::new(Monitor {
+            connection: self.session(),
+            flavour: self.flavour(),
+        }))
+    }
+
     fn cutover(&self) -> &dyn Cutover {
         self
     }
@@ -90,6 +97,13 @@ impl SqlServer for RunningMysql {
 
     async fn activity(&self) -> Result<Activity, EngineError> {
         super::activity::read(self).await
+    }
+
+    async fn log_usage(&self) -> Result<LogUsage, EngineError> {
+        Ok(LogUsage {
+            binlog_bytes: Some(super::log_retention::log_bytes(self).await? as f64),
+            ..LogUsage::default()
+        })
     }
 
     async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {

@@ -28,6 +28,7 @@ mod roles;
 mod running;
 mod seen;
 mod server;
+mod sessions;
 pub mod shared_files;
 mod shared_standby;
 mod sql;

@@ -181,11 +181,10 @@ pub async fn slots(client: &Client) -> Result<Vec<ReplicationSlot>, EngineError>
 
 /// Bytes of log that a primary keeps for users' slots. Quorate's own slots do not count, since users cannot release them.
 pub(crate) async fn bytes_held_by_users_slots(client: &Client) -> Result<u64, EngineError> {
-    const QUERY: &str = "
-        SELECT greatest(max(pg_current_wal_lsn() - restart_lsn), 0)::bigint FROM pg_replication_slots
-         WHERE wal_status <> 'lost' AND slot_name !~ '^rds_failover_'
-           AND (slot_type = 'logical' OR (NOT temporary AND slot_name !~ '^(quorate|replica)_'))";
-    let rows = ask(client, "measure the log that slots hold", QUERY, &[]).await?;
+    let sql = format!(
+        "SELECT greatest(max(pg_current_wal_lsn() - restart_lsn), 0)::bigint FROM pg_replication_slots WHERE {USERS_SLOTS}"
+    );
+    let rows = ask(client, "measure the log that slots hold", &sql, &[]).await?;
     Ok(get::<i64>(&rows[0], 0)?.unsigned_abs())
 }
 
@@ -338,3 +337,7 @@ pub(crate) fn unexpected(answer: impl Into<String>) -> EngineError {
         answer: answer.into(),
     }
 }
+
+/// A condition on `pg_replication_slots`.
+pub(crate) const USERS_SLOTS: &str = "wal_status <> 'lost' AND slot_name !~ '^rds_failover_'
+    AND (slot_type = 'logical' OR (NOT temporary AND slot_name !~ '^(quorate|replica)_'))";

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use quorate_engines::Cutover;
 use quorate_engines::{
-    Activity, Checksums, EngineError, EngineProcess, ExitKind, LogPlace, Logged, Rotation,
-    SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+    Activity, Checksums, Cutover, EngineError, EngineProcess, ExitKind, LogPlace, LogUsage, Logged,
+    Rotation, SessionMonitor, SettingsTaken, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
 };
 
+use crate::sessions::Monitor;
 use crate::{
     CancelOutcome, PostgresConfig, PostgresUpgrade, RunningPostgres, analyze, end_async_streams,
     keep_password_users, keep_up, set_master_password, temporary,
@@ -18,6 +18,10 @@ use crate::{
 
 #[async_trait]
 impl SqlServer for RunningPostgres {
+    async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError> {
+        Ok(Box::new(Monitor::open(self).await?))
+    }
+
     fn cutover(&self) -> &dyn Cutover {
         self
     }
@@ -72,6 +76,10 @@ impl SqlServer for RunningPostgres {
 
     async fn activity(&self) -> Result<Activity, EngineError> {
         super::activity::read(&*self.admin().await?).await
+    }
+
+    async fn log_usage(&self) -> Result<LogUsage, EngineError> {
+        super::activity::log_usage(&*self.admin().await?).await
     }
 
     async fn temporary_files(&self) -> Result<TemporaryFiles, EngineError> {

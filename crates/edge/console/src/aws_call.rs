@@ -22,9 +22,13 @@ enum Api {
     CloudTrail,
     CloudWatch,
     Iam,
+    Pi,
+    #[serde(rename = "pi-sessions")]
+    PiSessions,
     #[serde(rename = "rds-data")]
     RdsData,
     SecretsManager,
+    Sql,
 }
 
 /// An action with its parameters, in AWS's words.
@@ -46,7 +50,10 @@ impl AwsCall {
             Api::CloudTrail => "cloudtrail",
             Api::CloudWatch => "monitoring",
             Api::Iam => "iam",
+            Api::Pi => "pi",
+            Api::PiSessions => "pi-sessions",
             Api::RdsData => "rds-data",
+            Api::Sql => "sql",
             Api::SecretsManager => "secretsmanager",
         }
     }
@@ -79,8 +86,9 @@ impl AwsCall {
             Api::DynamoDb => json("DynamoDB_20120810")?,
             Api::CloudTrail => json("CloudTrail_20131101")?,
             Api::CloudWatch => json("GraniteServiceVersion20100801")?,
+            Api::Pi | Api::PiSessions => json("PerformanceInsightsv20180227")?,
             Api::SecretsManager => json("secretsmanager")?,
-            Api::RdsData => {
+            Api::RdsData | Api::Sql => {
                 target += self.action.trim_end_matches("Statement");
                 ("application/json", self.parameters.to_string())
             }

@@ -37,6 +37,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 const ENDPOINT: &str = "This is an AWS API endpoint of Quorate. Set AWS_ENDPOINT_URL to its address, and use the aws command line or an SDK.";
 const WATCHERS_MAX: usize = 64;
+const ACTIONS_BYTES_MAX: usize = 16 << 10;
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 /// An idle stream checks its session this often, and shows the browser that it lives.
 const BEAT_EVERY: Duration = Duration::from_secs(2);
@@ -235,6 +236,11 @@ impl Console {
             "close" => {
                 self.sessions().close(&visit.session);
                 Ok(ok(&()))
+            }
+            "allowed" if body.len() <= ACTIONS_BYTES_MAX => {
+                let mut actions: Vec<String> = read(body)?;
+                actions.retain(|action| self.0.config.gate.could_allow(&caller, action));
+                Ok(ok(&actions))
             }
             "aws" => self.call_aws(read(body)?, caller, visit).await,
             "act" => {

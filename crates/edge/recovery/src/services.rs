@@ -19,7 +19,7 @@ pub(crate) const SERVICES: [Service; 4] = [
 ];
 
 /// Local tables that no hook names. A restored region must not go on with a fault, nor speak to its original's neighbours.
-const LOCAL_TABLES: [&str; 12] = [
+const LOCAL_TABLES: [&str; 15] = [
     DiskStamp::TABLE,
     AwaitedNodes::TABLE,
     Leaving::TABLE,
@@ -27,7 +27,10 @@ const LOCAL_TABLES: [&str; 12] = [
     "region/gateway",
     "cloudtrail/event",
     "delivery/checkpoint",
+    "delivery/event-cursor",
+    "delivery/log-cursor",
     "region/job-lease",
+    "region/lost-protection",
     "fis/experiment",
     "fis/pulse",
     "fis/outage",

@@ -6,6 +6,7 @@ mod cloudwatch;
 mod disks;
 mod dynamodb;
 mod health;
+mod protection;
 mod resources;
 
 use std::collections::BTreeMap;

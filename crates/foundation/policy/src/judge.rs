@@ -61,6 +61,38 @@ impl Rights {
         Err(trial.denial(lacking, None))
     }
 
+    /// Whether the caller's own policies allow an action on some resource, under some condition.
+    #[must_use]
+    pub fn could_allow(&self, action: &str) -> bool {
+        let action = action.to_ascii_lowercase();
+        let denies_all = |it: &Statement| {
+            it.denies
+                && it.conditions.is_empty()
+                && it.resources.as_ref().is_some_and(|listed| {
+                    !listed.is_negated && listed.items.iter().any(Pattern::is_everything)
+                })
+        };
+        let narrowing = [self.boundary.as_slice(), &self.session]
+            .into_iter()
+            .filter(|layer| !layer.is_empty());
+        self.is_root()
+            || narrowing.chain([self.policies.as_slice()]).all(|layer| {
+                let about = || {
+                    layer
+                        .iter()
+                        .flat_map(|(_, policy)| &policy.statements)
+                        .filter(|it| {
+                            it.actions
+                                .items
+                                .iter()
+                                .any(|pattern| glob(pattern, &action))
+                                != it.actions.is_negated
+                        })
+                };
+                about().any(|it| !it.denies) && !about().any(denies_all)
+            })
+    }
+
     /// All resources on which the caller's own policies allow the need's action.
     #[must_use]
     pub fn scope(&self, need: &Need, circumstances: &Circumstances<'_>) -> Scope {

@@ -65,6 +65,7 @@ keys! {
         [RecipientAttestation: KeyPrefix = "RecipientAttestation:"]
     }
     quorate = "quorate" {}
+    pi = "pi" { Dimensions }
     rds = "rds" {
         DatabaseClass DatabaseEngine DatabaseName ManageMasterUserPassword MultiAz Piops PubliclyAccessible
         StorageEncrypted StorageSize Vpc EndpointType

@@ -44,7 +44,7 @@ fn to_json(value: Cbor) -> Option<Value> {
     })
 }
 
-/// Writes an answer. Numbers whose names end in `Timestamp` or `Timestamps` get the tag of one.
+/// Writes an answer. Numbers whose names end in `Timestamp` or `Timestamps`, or begin with `Aligned`, get the tag of one.
 #[must_use]
 pub fn encode(value: &Value) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -60,7 +60,9 @@ fn write(out: &mut Vec<u8>, name: &str, value: &Value) {
     const TIMESTAMP: u8 = 0xc1;
     const DOUBLE: u8 = 0xfb;
     const END: u8 = 0xff;
-    if value.is_number() && name.trim_end_matches('s').ends_with("Timestamp") {
+    if value.is_number()
+        && (name.trim_end_matches('s').ends_with("Timestamp") || name.starts_with("Aligned"))
+    {
         out.push(TIMESTAMP);
     }
     match value {

@@ -53,7 +53,6 @@ pub const ELASTICACHE: Unsupported = Unsupported(&[
 /// Of DynamoDB.
 #[rustfmt::skip]
 pub const DYNAMODB: Unsupported = Unsupported(&[
-    (&["ContributorInsights"], "Use the table's metrics in CloudWatch."),
     (&["GlobalTable"], "Use UpdateTable with ReplicaUpdates."),
     (&["BulkOperation", "BulkPutItems"], "Use ImportTable or BatchWriteItem."),
     (&["SearchVectors"], "Use pgvector on PostgreSQL."),

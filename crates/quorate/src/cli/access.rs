@@ -4,7 +4,7 @@ use clap::Args;
 
 use crate::cli::ShowArgs;
 
-const SERVICES: [&str; 11] = [
+const SERVICES: [&str; 12] = [
     "application-autoscaling",
     "cloudtrail",
     "cloudwatch",
@@ -12,6 +12,7 @@ const SERVICES: [&str; 11] = [
     "elasticache",
     "fis",
     "kms",
+    "pi",
     "rds",
     "rds-data",
     "rds-db",

@@ -3,5 +3,7 @@
 mod drills;
 mod parts;
 mod site;
+mod sql;
 
 pub(crate) use site::LiveSite;
+pub(crate) use sql::with_query_service;

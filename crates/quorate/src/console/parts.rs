@@ -50,6 +50,7 @@ pub(super) async fn keep_fresh(
         &format!("{LIVE}regions"),
         &json!({
             "names": names,
+            "data_folder": layout.root().to_string_lossy(),
             "endpoint_address": endpoint_address,
             "authorities": Value::from_iter(authorities),
             "cache_node_types": Value::from_iter(node_types.iter().map(|one| one.name)),

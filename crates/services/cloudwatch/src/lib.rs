@@ -9,7 +9,7 @@ mod query;
 mod refusal;
 mod region;
 
-pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms};
+pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms, subject_of};
 pub use api::{CloudWatchService, complete};
 pub use history::{History, Keeper};
-pub use region::{Notifier, WatchRegion};
+pub use region::{Contributions, InsightRules, Notifier, WatchRegion};

@@ -1,9 +1,12 @@
 //! One region as CloudWatch reaches it.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_base::{AccountId, Boxed, RegionName};
 use quorate_control::Catalog;
+use quorate_wire::frame::Refusal;
 
 use crate::history::History;
 
@@ -19,12 +22,34 @@ pub struct WatchRegion {
     pub history: Arc<History>,
     /// The way out for its alarms.
     pub notifier: Arc<dyn Notifier>,
+    /// Its rules of Contributor Insights.
+    pub rules: Option<Arc<dyn InsightRules>>,
 }
 
 /// Carries out the actions of alarms.
 pub trait Notifier: Send + Sync {
     /// Sends a message to the target that an action's ARN names. False if nothing is set up for it. An error is a sentence.
     fn notify<'a>(&'a self, action: &'a str, message: &'a str) -> Boxed<'a, Result<bool, String>>;
+}
+
+/// The counts of one rule of Contributor Insights.
+#[derive(Default)]
+pub struct Contributions {
+    /// The names of a key's parts.
+    pub key_labels: Vec<&'static str>,
+    /// By key, and by the start of a period. The empty key stands for all that are not listed.
+    pub values: BTreeMap<Vec<String>, BTreeMap<u64, f64>>,
+}
+
+/// Reads the history of Contributor Insights.
+pub trait InsightRules: Send + Sync {
+    /// None if no rule has this name.
+    fn contributions<'a>(
+        &'a self,
+        name: &'a str,
+        seconds: Range<u64>,
+        period_s: u64,
+    ) -> Boxed<'a, Result<Option<Contributions>, Refusal>>;
 }
 
 impl WatchRegion {

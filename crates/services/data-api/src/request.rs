@@ -16,6 +16,9 @@ const SQL_CHARS_MAX: usize = 65_536;
 pub(crate) struct Request {
     pub(crate) resource_arn: String,
     pub(crate) secret_arn: String,
+    /// The console's login where there is no secret.
+    pub(crate) username: String,
+    pub(crate) password: String,
     pub(crate) sql: String,
     pub(crate) database: String,
     schema: String,
@@ -99,7 +102,7 @@ fn blob<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
 }
 
 impl Request {
-    pub(crate) fn read(body: &[u8]) -> Result<Request, Refusal> {
+    pub(crate) fn read(body: &[u8], needs_secret: bool) -> Result<Request, Refusal> {
         if body.len() > BYTES_MAX {
             return Err(Refusal::BadRequest(format!(
                 "A request has at most {BYTES_MAX} bytes."
@@ -111,19 +114,20 @@ impl Request {
                 error.to_string()
             ))
         })?;
-        let why = if request.resource_arn.is_empty() || request.secret_arn.is_empty() {
-            "resourceArn and secretArn are required."
-        } else if !request.schema.is_empty() {
-            "The schema parameter isn't supported"
-        } else if request.sql.chars().count() > SQL_CHARS_MAX {
-            "sql has at most 65,536 characters."
-        } else if request.database.chars().count() > 64 {
-            "database has at most 64 characters."
-        } else if request.sql.contains('\0') || request.database.contains('\0') {
-            "sql and database cannot hold the character NUL."
-        } else {
-            return Ok(request);
-        };
+        let why =
+            if request.resource_arn.is_empty() || (needs_secret && request.secret_arn.is_empty()) {
+                "resourceArn and secretArn are required."
+            } else if !request.schema.is_empty() {
+                "The schema parameter isn't supported"
+            } else if request.sql.chars().count() > SQL_CHARS_MAX {
+                "sql has at most 65,536 characters."
+            } else if request.database.chars().count() > 64 {
+                "database has at most 64 characters."
+            } else if request.sql.contains('\0') || request.database.contains('\0') {
+                "sql and database cannot hold the character NUL."
+            } else {
+                return Ok(request);
+            };
         Err(Refusal::Invalid(why.to_owned()))
     }
 }

@@ -83,14 +83,17 @@ impl DataService {
                 call.method, call.target
             ))
         })?;
-        let mut request = Request::read(&call.body)?;
+        let mut request = Request::read(&call.body, !self.directory.is_for_console())?;
         let writer = self.directory.writer(call, &request.resource_arn).await?;
         let is_new = operation == Operation::Begin
             || (request.transaction_id.is_empty() && !operation.ends_transaction());
         let held = if is_new {
-            let (user, password) =
+            let (user, password) = if request.secret_arn.is_empty() {
+                (request.username.clone(), request.password.clone())
+            } else {
                 credentials(&self.directory.secret(call, &request.secret_arn).await?)
-                    .ok_or(Refusal::InvalidSecret)?;
+                    .ok_or(Refusal::InvalidSecret)?
+            };
             let database = Some(request.database.clone()).filter(|name| !name.is_empty());
             self.sessions
                 .open(Login {
@@ -212,7 +215,11 @@ async fn run_batch(
 
 impl Service for DataService {
     fn signing_name(&self) -> &'static str {
-        "rds-data"
+        if self.directory.is_for_console() {
+            "sql"
+        } else {
+            "rds-data"
+        }
     }
 
     fn operation(&self, call: &Call) -> Option<access::Operation> {
@@ -226,7 +233,7 @@ impl Service for DataService {
                 return Ok(Vec::new());
             };
             let (request, action) = (
-                Request::read(&call.body)?,
+                Request::read(&call.body, !self.directory.is_for_console())?,
                 format!("rds-data:{}", operation.name),
             );
             self.directory

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use quorate_base::UnixMillis;
+use quorate_metrics::{Recorder, Subject};
 use serde_json::{Value, json};
 
 use crate::feed::{Feed, Sink, backoff, key_hash};
@@ -20,7 +22,27 @@ pub struct KinesisDestination {
 
 pub(crate) struct Kinesis<'a> {
     pub(crate) feed: &'a Feed<'a>,
+    pub(crate) recorder: &'a Recorder,
     pub(crate) destination: &'a KinesisDestination,
+}
+
+impl Kinesis<'_> {
+    fn record(&self, name: &str, unit: &'static str, value: u64) {
+        let table = self
+            .destination
+            .source
+            .split('/')
+            .nth(1)
+            .unwrap_or_default();
+        let subject = Subject::new("AWS/DynamoDB")
+            .with("TableName", table)
+            .with("DelegatedOperation", "PutRecords");
+        self.recorder.sample(
+            &[subject],
+            self.recorder.period().0,
+            &[(name, unit, Some(value as f64))],
+        );
+    }
 }
 
 impl Sink for Kinesis<'_> {
@@ -36,6 +58,10 @@ impl Sink for Kinesis<'_> {
         };
         let key = format!("{:016X}", key_hash(&record));
         let mut change = record["dynamodb"].take();
+        let created = change["CreationMillis"].clone();
+        let units = change["SizeBytes"]
+            .as_u64()
+            .map(|bytes| bytes.div_ceil(1_024));
         change["ApproximateCreationDateTime"] = json!(
             change["CreationMillis"]
                 .as_u64()
@@ -55,20 +81,45 @@ impl Sink for Kinesis<'_> {
             "tableName": self.destination.source.split('/').nth(1),
             "dynamodb": change,
         });
-        Some(json!({ "PartitionKey": key, "Data": BASE64_STANDARD.encode(data.to_string()) }))
+        let entry =
+            json!({ "PartitionKey": key, "Data": BASE64_STANDARD.encode(data.to_string()) });
+        Some(json!({ "entry": entry, "created": created, "units": units }))
     }
 
     async fn deliver(&self, _shard: &str, mut records: Vec<Value>) {
+        self.record(
+            "ConsumedChangeDataCaptureUnits",
+            "Count",
+            records.iter().filter_map(|it| it["units"].as_u64()).sum(),
+        );
         for failures in 1.. {
-            let input = json!({ "StreamName": self.destination.arn.rsplit('/').next(), "Records": records });
+            let oldest = records
+                .iter()
+                .filter_map(|it| it["created"].as_u64())
+                .min()
+                .map_or_else(UnixMillis::now, UnixMillis);
+            let entries = Vec::from_iter(records.iter().map(|it| &it["entry"]));
+            let input = json!({ "StreamName": self.destination.arn.rsplit('/').next(), "Records": entries });
             let answer = self
                 .feed
-                .insist(|| self.feed.client.call("kinesis", "PutRecords", &input))
+                .insist(|| {
+                    self.record(
+                        "AgeOfOldestUnreplicatedRecord",
+                        "Milliseconds",
+                        UnixMillis::now().millis_since(oldest),
+                    );
+                    self.feed.client.call("kinesis", "PutRecords", &input)
+                })
                 .await;
-            let refused = answer["Records"]
-                .as_array()
-                .into_iter()
-                .flatten()
+            let results = || answer["Records"].as_array().into_iter().flatten();
+            self.record(
+                "ThrottledPutRecordCount",
+                "Count",
+                results()
+                    .filter(|it| it["ErrorCode"] == "ProvisionedThroughputExceededException")
+                    .count() as u64,
+            );
+            let refused = results()
                 .take(records.len())
                 .position(|result| result["ErrorCode"].is_string());
             self.feed.report(refused.map(|at| {

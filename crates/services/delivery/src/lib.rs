@@ -1,4 +1,4 @@
-//! Tables' changes, delivered to the forwarded Lambda and Kinesis, with the API of event source mappings (`docs/design/delivery.md`).
+//! Delivery to the outside, of tables' changes, events and logs, with the API of event source mappings (`docs/design/delivery.md`).
 //!
 //! Must not know how a table keeps its changes: it reads DynamoDB Streams.
 
@@ -8,10 +8,14 @@ mod feed;
 mod filter;
 mod function;
 mod kinesis;
+mod logs;
 mod model;
+mod notifications;
 mod region;
 
 pub use api::MappingService;
 pub use kinesis::KinesisDestination;
+pub use logs::{LogEntries, LogExport, LogJobs, LogSource, LogTarget};
 pub use model::last_failure;
+pub use notifications::{Message, Published, Publisher, Subscription, publish_events};
 pub use region::DeliveryRegion;

@@ -6,6 +6,9 @@ use quorate_base::UnixMillis;
 use quorate_control::{Record, View};
 use serde::{Deserialize, Serialize};
 
+/// The namespace of the metrics about events and logs.
+pub(crate) const METRICS: &str = "Quorate/Delivery";
+
 /// An event source mapping. Id in the catalog: its UUID.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Mapping {

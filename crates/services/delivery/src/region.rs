@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Txn, View};
+use quorate_metrics::Recorder;
 use quorate_sdk::{Actor, Client, Jobs};
 
 use crate::feed::Feed;
@@ -17,6 +18,8 @@ pub struct DeliveryRegion {
     pub catalog: Catalog,
     /// Its APIs.
     pub client: Client,
+    /// Its metrics.
+    pub recorder: Recorder,
     /// Reads them from the tables' records.
     pub destinations: fn(&View) -> Result<Vec<KinesisDestination>, CatalogError>,
 }
@@ -96,6 +99,7 @@ impl Jobs for DeliveryRegion {
                 .await?;
                 feed.run(&Kinesis {
                     feed: &feed,
+                    recorder: &self.recorder,
                     destination,
                 })
                 .await;

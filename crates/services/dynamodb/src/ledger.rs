@@ -102,6 +102,7 @@ pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
         }),
         resource_policy: None,
         former_key_regions: Vec::new(),
+        contributor_insights: Vec::new(),
         resource_policy_revision: 0,
         taps: Default::default(),
         filling: None,

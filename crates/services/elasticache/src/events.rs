@@ -8,7 +8,7 @@ use crate::model::{
 };
 
 /// Adds an event about a cache to a transaction.
-pub(crate) fn tell(txn: Txn, at: UnixMillis, id: &str, cache: &Cache, message: &str) -> Txn {
+pub fn tell(txn: Txn, at: UnixMillis, id: &str, cache: &Cache, message: &str) -> Txn {
     tell_of(txn, at, id, (cache.kind, &cache.settings), message)
 }
 

@@ -7,7 +7,7 @@ pub mod api;
 pub mod catalogue;
 pub mod controller;
 pub mod decide;
-mod events;
+pub mod events;
 pub mod model;
 pub mod recovery;
 #[cfg(test)]

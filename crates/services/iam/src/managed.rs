@@ -14,7 +14,7 @@ const RDS_READS: &str = "rds:Describe* rds:List*";
 const CACHE_READS: &str = "elasticache:Describe* elasticache:List*";
 const METRIC_READS: &str = "cloudwatch:Describe* cloudwatch:Get* cloudwatch:List*";
 const IAM_READS: &str = "iam:Get* iam:List* iam:Simulate*";
-const OTHER_READS: &str = "application-autoscaling:Describe* application-autoscaling:List* cloudtrail:LookupEvents fis:Get* fis:List* \
+const OTHER_READS: &str = "application-autoscaling:Describe* application-autoscaling:List* cloudtrail:LookupEvents fis:Get* fis:List* pi:Describe* pi:Get* pi:List* \
     kms:Describe* kms:Get* kms:List* quorate:ViewConsole secretsmanager:Describe* secretsmanager:GetResourcePolicy secretsmanager:List*";
 const STACK_READS: &str = "cloudformation:Describe* cloudformation:Get* cloudformation:List* cloudformation:ValidateTemplate";
 const KEY_NAMES: &str = "kms:DescribeKey kms:ListAliases";
@@ -48,7 +48,8 @@ const POLICIES: &[(&str, &[&str])] = &[
     ("/AmazonElastiCacheFullAccess", &["elasticache:*",
         KEY_NAMES, "kms:ListKeys application-autoscaling:Describe* cloudwatch:GetMetric*"]),
     ("/AmazonElastiCacheReadOnlyAccess", &["elasticache:Describe*"]),
-    ("/AmazonRDSFullAccess", &["rds:*", METRIC_READS, SCALING]),
+    ("/AmazonRDSFullAccess", &["rds:* pi:*", METRIC_READS, SCALING]),
+    ("/AmazonRDSPerformanceInsightsReadOnly", &["pi:Describe* pi:Get* pi:List* rds:DescribeDBClusters rds:DescribeDBInstances"]),
     ("/AmazonRDSReadOnlyAccess", &[RDS_READS, "cloudwatch:GetMetric* cloudwatch:ListMetrics"]),
     ("/AWSCloudFormationFullAccess", &["cloudformation:*"]),
     ("/AWSCloudFormationReadOnlyAccess", &[STACK_READS]),

@@ -1,9 +1,11 @@
 //! Writing events.
 
 use quorate_base::{AccountId, Arn, RegionName, UnixMillis};
-use quorate_control::event_id;
+use quorate_control::{Txn, event_id};
 
-use crate::model::{Event, EventCategory, EventSource, cluster_named, told_of_cluster};
+use crate::model::{
+    Event, EventCategory, EventSource, Snapshot, SnapshotStatus, cluster_named, told_of_cluster,
+};
 
 /// Whose resources these are.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -134,6 +136,31 @@ pub fn instance_snapshot_event(
         owner.snapshot_arn(snapshot),
     );
     event(at, of, message, category)
+}
+
+/// Adds the DB instance's own event for a snapshot that begins or is complete. Handlers that copy snapshots wait for it.
+pub(crate) fn with_backup_event(
+    txn: Txn,
+    at: UnixMillis,
+    owner: &ResourceOwner,
+    snapshot: &Snapshot,
+) -> Txn {
+    if cluster_named(&snapshot.instance).is_some() {
+        return txn;
+    }
+    let message = if snapshot.status == SnapshotStatus::Creating {
+        "Backing up DB instance"
+    } else {
+        "Finished DB Instance backup"
+    };
+    let (id, event) = instance_event(
+        at,
+        owner,
+        &snapshot.instance,
+        message,
+        EventCategory::Backup,
+    );
+    txn.put(&id, &event)
 }
 
 /// An event of a resource, which has a kind, an identifier and an ARN.

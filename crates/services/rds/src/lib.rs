@@ -14,6 +14,7 @@ pub mod events;
 pub mod global;
 pub mod logs;
 pub mod model;
+pub mod monitored;
 pub mod packs;
 pub mod parameters;
 pub mod proxies;

@@ -21,7 +21,9 @@ const HOURS: &str = "hours";
 const HOURS_BYTES_MAX: u64 = 64 << 10;
 
 /// A log of an engine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
 pub enum EngineLog {
     /// All that PostgreSQL says.
     Postgres,
@@ -33,10 +35,12 @@ pub enum EngineLog {
     General,
     /// What MariaDB's audit plugin noted.
     Audit,
+    /// The log of Redis or Valkey.
+    Cache,
 }
 
 impl EngineLog {
-    /// All there are. No member has each of them.
+    /// Those of SQL engines. No member has each of them.
     pub const ALL: [EngineLog; 5] = [
         EngineLog::Postgres,
         EngineLog::Mariadb,
@@ -52,6 +56,7 @@ impl EngineLog {
             EngineLog::SlowQuery => "slow.log",
             EngineLog::General => "general.log",
             EngineLog::Audit => "audit.log",
+            EngineLog::Cache => "server.log",
         }
     }
 

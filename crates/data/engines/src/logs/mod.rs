@@ -9,12 +9,14 @@
 //! ```
 
 mod bound;
+mod export;
 mod folder;
 mod hours;
 mod log;
 mod portion;
 
 pub(crate) use bound::bound;
+pub use export::Excerpt;
 pub use folder::{EngineLog, LogFolder};
 pub use log::{LogStretch, OpenLog};
 pub use portion::Portion;

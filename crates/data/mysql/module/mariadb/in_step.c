@@ -28,6 +28,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../io_timing.h"
 #include "../outsiders.h"
 
 /* Milliseconds: `FOREVER_MS` in `standby.rs`. A writer with another limit only listens to its standby. */

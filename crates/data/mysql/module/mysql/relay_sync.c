@@ -17,6 +17,7 @@
 #include <sys/types.h>
 #include <unistd.h>
 
+#include "../io_timing.h"
 #include "../outsiders.h"
 #include "spatial_lookups.h"
 

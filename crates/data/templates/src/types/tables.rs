@@ -56,12 +56,14 @@ pub(super) fn reshape(table: &mut Value) -> Result<()> {
     if !is_true(&table["PointInTimeRecoverySpecification"]["PointInTimeRecoveryEnabled"]) {
         take(table, "PointInTimeRecoverySpecification");
     }
-    let tidy = |part: &mut Value| {
+    let mut insights = Vec::new();
+    let mut tidy = |part: &mut Value| {
         if !part.is_object() {
             bail!("An index must be an object.");
         }
-        if !is_off(&take(part, "ContributorInsightsSpecification")) {
-            bail!("Quorate does not offer Contributor Insights.");
+        let asked = take(part, "ContributorInsightsSpecification");
+        if is_true(&asked["Enabled"]) {
+            insights.push(json!({ "Id": ["index", part["IndexName"]], "IndexName": part["IndexName"], "Mode": asked["Mode"] }));
         }
         if is_on_demand && fields(&part[THROUGHPUT]).all(|(_, units)| text(units) == "0") {
             take(part, THROUGHPUT);
@@ -71,8 +73,12 @@ pub(super) fn reshape(table: &mut Value) -> Result<()> {
     if table.get(INDEXES).is_some_and(|all| !all.is_array()) {
         bail!("{INDEXES} must be a list.");
     }
-    indexes_mut(table).into_iter().try_for_each(tidy)?;
-    tidy(table)
+    indexes_mut(table).into_iter().try_for_each(&mut tidy)?;
+    tidy(table)?;
+    if !insights.is_empty() {
+        table["ContributorInsights"] = json!(insights);
+    }
+    Ok(())
 }
 
 /// A global table is its replica in the stack's region, with further replicas, and with scaling for its capacity.

@@ -13,7 +13,9 @@ use quorate_dynamodb::survey::Surveyor;
 use quorate_metrics::{Batch, Metric, Recorder, Subject, Summary};
 use quorate_rds::agent::metric_subjects;
 use quorate_rds::clusters::model::Cluster;
+use quorate_rds::events::ResourceOwner;
 
+use crate::metrics::protection::ProtectionWatch;
 use crate::status::{ClusterVolume, PAUSED, RegionStatus, ResourceStatus, region_status};
 
 /// The time between two samples while an alarm has a period below a minute.
@@ -26,11 +28,18 @@ struct Figures(BTreeMap<(Metric, &'static str), Summary>);
 
 /// Records lags and sizes until the future is dropped. Every gateway does, and each sample counts once.
 pub async fn record_status(
-    region: RegionName,
+    owner: ResourceOwner,
     remote: Arc<Remote>,
     surveyor: Surveyor,
     recorder: Recorder,
 ) {
+    let region = owner.region.clone();
+    let mut protection = ProtectionWatch {
+        catalog: remote.catalog(),
+        owner,
+        recorder: recorder.clone(),
+        seen: Default::default(),
+    };
     let (view, mut recorded_s) = (remote.catalog().view().clone(), 0);
     loop {
         tokio::time::sleep(recorder.period().1.min(Duration::from_secs(1))).await;
@@ -42,6 +51,7 @@ pub async fn record_status(
             };
             let at_s = UnixMillis::now().seconds() / every_s * every_s;
             if at_s > recorded_s {
+                let begins_minute = at_s / recorder.minute_s() > recorded_s / recorder.minute_s();
                 recorded_s = at_s;
                 let has_global = view
                     .find(|table: &TableRecord| table.global.is_some())?
@@ -56,6 +66,9 @@ pub async fn record_status(
                 Figures::of(&status, &replicas).0.into_iter().for_each(
                     |((metric, unit), samples)| recorder.set(metric, unit, at_s, samples),
                 );
+                if begins_minute {
+                    protection.poll(&status).await?;
+                }
             }
             anyhow::Ok(())
         };

@@ -105,8 +105,28 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
         if let Some(after) = apply_repair(group, &decision) {
             let mut record = stored.record.clone();
             *record.groups.get_mut(usize::try_from(index).ok()?)? = after;
-            let what = format!("group {index}: {}", told(&decision));
-            return Some(change(stored, &record, &what));
+            let mut plan = change(
+                stored,
+                &record,
+                &format!("group {index}: {}", told(&decision)),
+            );
+            // One event for all groups that are repaired together.
+            if let RepairDecision::Replace { away, by } = &decision
+                && stored.record.groups.iter().all(|it| it.sets.len() == 1)
+                && let Some(cluster) = world.cluster_of(&stored.id)
+            {
+                let message = format!(
+                    "A copy is rebuilt: the volume's segments on {} are replaced on {}",
+                    away.node, by.node
+                );
+                plan.txn = tell(
+                    world,
+                    &cluster.id,
+                    plan.txn,
+                    &[Told::cluster(&message, EventCategory::Recovery)],
+                );
+            }
+            return Some(plan);
         }
     }
     None

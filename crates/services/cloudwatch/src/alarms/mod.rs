@@ -7,6 +7,7 @@ mod rule;
 mod timing;
 
 pub(crate) use evaluation::evaluate;
+pub use notices::subject_of;
 pub(crate) use notices::{change_state, deliver};
 pub(crate) use record::{Alarm, AlarmHistory};
 pub use record::{AlarmState, alarm_name, alarm_state, has_fast_alarms};

@@ -110,6 +110,7 @@ fn actions(alarm: &Alarm) -> impl Iterator<Item = &str> {
 
 /// The message that CloudWatch publishes to SNS.
 fn message(region: &WatchRegion, old: &Stored<Alarm>, new: &Alarm) -> Value {
+    let listed = |name: &str| new.settings[name].as_array().cloned().unwrap_or_default();
     let mut trigger = new.settings.clone();
     if let Some(fields) = trigger.as_object_mut() {
         fields.retain(|name, _| !name.starts_with("Alarm") && !name.contains("Action"));
@@ -134,15 +135,53 @@ fn message(region: &WatchRegion, old: &Stored<Alarm>, new: &Alarm) -> Value {
         );
         trigger["StatisticType"] = json!("Statistic");
     }
-    for dimension in trigger["Dimensions"].as_array_mut().into_iter().flatten() {
-        *dimension = json!({"name": dimension["Name"], "value": dimension["Value"]});
+    lower_dimensions(&mut trigger);
+    let mut period = trigger["Period"].take();
+    for query in trigger
+        .get_mut("Metrics")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
+        query["ReturnData"] = json!(query["ReturnData"] != false);
+        if let Some(statistic) = query.get_mut("MetricStat").filter(|it| it.is_object()) {
+            period = statistic["Period"].clone();
+            lower_dimensions(&mut statistic["Metric"]);
+        }
     }
+    trigger["Period"] = period;
     json!({
         "AlarmName": old.id, "AlarmArn": region.alarm_arn(&old.id), "AlarmDescription": new.settings["AlarmDescription"],
+        "AlarmConfigurationUpdatedTimestamp": new.configured_at.to_iso8601().replace('Z', "+0000"),
+        "OKActions": listed("OKActions"), "AlarmActions": listed("AlarmActions"), "InsufficientDataActions": listed("InsufficientDataActions"),
         "AWSAccountId": region.account, "Region": region.name, "Trigger": trigger,
         "OldStateValue": old.record.state, "NewStateValue": new.state, "NewStateReason": new.reason,
         "StateChangeTime": new.state_at.to_iso8601().replace('Z', "+0000"),
     })
+}
+
+fn lower_dimensions(metric: &mut Value) {
+    for dimension in metric
+        .get_mut("Dimensions")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
+        *dimension = json!({"name": dimension["Name"], "value": dimension["Value"]});
+    }
+}
+
+/// The subject of such a message. SNS takes less than 100 characters of ASCII.
+pub fn subject_of(message: &str) -> Option<String> {
+    let message: Value = serde_json::from_str(message).ok()?;
+    let name = message["AlarmName"]
+        .as_str()?
+        .replace(|c: char| !(' '..='~').contains(&c), "?");
+    Some(format!(
+        "{}: \"{name:.50}\" in {}",
+        message["NewStateValue"].as_str()?,
+        message["Region"].as_str()?
+    ))
 }
 
 /// Delivers notices until the future is dropped.

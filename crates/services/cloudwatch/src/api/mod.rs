@@ -7,6 +7,7 @@ mod put;
 mod reads;
 mod request;
 mod rights;
+mod rule_report;
 mod service;
 mod side;
 

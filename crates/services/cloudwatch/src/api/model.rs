@@ -21,6 +21,7 @@ quorate_wire::operations! {
     GetMetricData: Read [EndTime LabelOptions MaxDatapoints MetricDataQueries NextToken ScanBy StartTime] [];
     GetMetricStatistics: Read [Dimensions EndTime ExtendedStatistics MetricName Namespace Period StartTime Statistics
         Unit] [];
+    GetInsightRuleReport: Read [EndTime MaxContributorCount Metrics OrderBy Period RuleName StartTime] [];
     ListMetrics: Read [Dimensions IncludeLinkedAccounts MetricName Namespace NextToken OwningAccount RecentlyActive] [];
     ListTagsForResource: Read [ResourceARN] [];
 }
@@ -53,6 +54,7 @@ pub struct Input {
     pub(crate) extended_statistics: Member<Vec<String>>,
     pub(crate) history_item_type: Member<String>,
     pub(crate) insufficient_data_actions: Member<Vec<String>>,
+    pub(crate) max_contributor_count: Member<i64>,
     pub(crate) max_datapoints: Member<i64>,
     pub(crate) max_records: Member<i64>,
     pub(crate) metric_data: Member<Vec<serde_json::Value>>,
@@ -62,11 +64,13 @@ pub struct Input {
     pub(crate) namespace: Member<String>,
     pub(crate) next_token: Member<String>,
     pub(crate) ok_actions: Member<Vec<String>>,
+    pub(crate) order_by: Member<String>,
     pub(crate) owning_account: Member<String>,
     pub(crate) parents_of_alarm_name: Member<String>,
     pub(crate) period: Member<i64>,
     pub(crate) recently_active: Member<String>,
     pub(crate) resource_arn: Member<String>,
+    pub(crate) rule_name: Member<String>,
     pub(crate) scan_by: Member<String>,
     pub(crate) start_date: Member<f64>,
     pub(crate) start_time: Member<f64>,
@@ -108,6 +112,7 @@ quorate_wire::input! {
     extended_statistics = "ExtendedStatistics";
     history_item_type = "HistoryItemType";
     insufficient_data_actions = "InsufficientDataActions";
+    max_contributor_count = "MaxContributorCount";
     max_datapoints = "MaxDatapoints";
     max_records = "MaxRecords";
     metric_data = "MetricData";
@@ -117,11 +122,13 @@ quorate_wire::input! {
     namespace = "Namespace";
     next_token = "NextToken";
     ok_actions = "OKActions";
+    order_by = "OrderBy";
     owning_account = "OwningAccount";
     parents_of_alarm_name = "ParentsOfAlarmName";
     period = "Period";
     recently_active = "RecentlyActive";
     resource_arn = "ResourceARN";
+    rule_name = "RuleName";
     scan_by = "ScanBy";
     start_date = "StartDate";
     start_time = "StartTime";

@@ -8,7 +8,7 @@ use quorate_wire::xml::Element;
 
 /// Fields that are numbers or booleans: a form has only texts.
 const SCALARS: &str = "ActionsEnabled Counts DatapointsToAlarm EvaluationInterval EvaluationPeriods MaxDatapoints MaxRecords \
-    Maximum Minimum Period ReturnData SampleCount StorageResolution Sum Threshold Values \
+    MaxContributorCount Maximum Minimum Period ReturnData SampleCount StorageResolution Sum Threshold Values \
     Enabled OnlyStartEvaluatingAfterWarmUpPeriodEnds WarmUpPeriodDurationInMinutes";
 const TIMES: &str = "EndDate EndTime StartDate StartTime Timestamp";
 /// Fields that are lists: a form gives an empty one as an empty text.
@@ -73,7 +73,8 @@ fn element(name: &str, field: &str, value: &Value) -> Element {
         Value::String(text) => Element::text(own, text),
         Value::Number(seconds) if field.trim_end_matches('s').ends_with("Timestamp") => {
             let ms = (seconds.as_f64().unwrap_or_default() * 1_000.0).round();
-            Element::text(own, UnixMillis(ms as u64))
+            // Older SDKs parse no fraction in the time of a datapoint.
+            Element::text(own, UnixMillis(ms as u64).to_string().replace(".000Z", "Z"))
         }
         other => Element::text(own, other),
     }

@@ -35,6 +35,15 @@ impl Request<'_> {
             | Op::GetMetricStatistics
             | Op::GetMetricData
             | Op::DescribeAlarmsForMetric => vec![Need::new(action, "*")],
+            Op::GetInsightRuleReport => vec![Need::new(
+                action,
+                format!(
+                    "arn:aws:cloudwatch:{}:{}:insight-rule/{}",
+                    self.region.name,
+                    self.region.account,
+                    input.rule_name.non_empty().unwrap_or("*")
+                ),
+            )],
             Op::PutMetricData => vec![
                 Need::new(action, "*").key(keys::cloudwatch::Namespace, input.namespace.text()),
             ],

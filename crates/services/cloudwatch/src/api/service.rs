@@ -101,6 +101,7 @@ async fn dispatch(operation: Op, request: &Request<'_>) -> Result<Value, Refusal
         Op::ListMetrics => request.list_metrics().await,
         Op::GetMetricStatistics => request.get_statistics().await,
         Op::GetMetricData => request.get_data().await,
+        Op::GetInsightRuleReport => request.rule_report().await,
         Op::SetAlarmState => request.set_state().await,
         Op::DeleteAlarms => request.delete().await,
         Op::ListTagsForResource => request.list_tags().await,

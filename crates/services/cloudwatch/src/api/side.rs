@@ -28,6 +28,10 @@ pub(super) fn side_of(view: &View, operation: Op, input: &Input) -> Side {
             .items()
             .iter()
             .any(|query| is_foreign(query["MetricStat"]["Metric"]["Namespace"].as_str())),
+        Op::GetInsightRuleReport => input
+            .rule_name
+            .text()
+            .is_some_and(|name| name.starts_with("DynamoDBContributorInsights-")),
         Op::DescribeAlarms => input.alarm_types.items() != ["CompositeAlarm"],
         _ => names.any(|name| view.entry(&key_of::<Alarm>(name)).is_some()),
     };

@@ -9,8 +9,10 @@ mod dispatch;
 mod encoding;
 mod error;
 mod figures;
+mod hot_keys;
 mod items;
 mod key_lock;
+mod levels;
 mod model;
 mod namespace;
 mod partiql;
@@ -24,6 +26,7 @@ mod usage;
 
 pub use counters::{BOUNDS_US, Counters, Counts};
 pub use figures::{NoFigures, PartitionFigures, TableFigures};
+pub use hot_keys::{HotKeys, KeyCounts};
 pub use namespace::table_prefix;
 pub use region::DynamoDbRegion;
 pub use rights::complete;

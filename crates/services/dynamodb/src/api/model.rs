@@ -31,6 +31,7 @@ quorate_wire::operations! {
     UpdateTableReplicaAutoScaling: Change [GlobalSecondaryIndexUpdates ProvisionedWriteCapacityAutoScalingUpdate
         ReplicaUpdates TableName] [];
     UpdateTimeToLive: Change [TableName TimeToLiveSpecification] [];
+    UpdateContributorInsights: Change [ContributorInsightsAction ContributorInsightsMode IndexName TableName] [];
     DisableKinesisStreamingDestination: Change [EnableKinesisStreamingConfiguration StreamArn TableName] [];
     EnableKinesisStreamingDestination: Change [EnableKinesisStreamingConfiguration StreamArn TableName] [];
     UpdateKinesisStreamingDestination: Change [StreamArn TableName UpdateKinesisStreamingConfiguration] [];
@@ -82,17 +83,20 @@ quorate_wire::operations! {
     GetShardIterator: Read [SequenceNumber ShardId ShardIteratorType StreamArn Timestamp] [];
     ListStreams: Read [ExclusiveStartStreamArn Limit TableName] [];
     DescribeKinesisStreamingDestination: Read [TableName] [];
+    DescribeContributorInsights: Read [IndexName TableName] [];
+    ListContributorInsights: Read [MaxResults NextToken TableName] [];
 }
 
 quorate_wire::member_names! {
     AttributeDefinitions AttributeUpdates AttributesToGet BackupArn BackupName BackupType BillingMode
         BillingModeOverride ClientRequestToken ClientToken ConditionExpression ConditionalOperator
-        ConfirmRemoveSelfResourceAccess ConsistentRead DeletionProtectionEnabled DisassociationProtectionEnabled
-        EnableKinesisStreamingConfiguration ExclusiveStartBackupArn ExclusiveStartGlobalTableName ExclusiveStartKey
-        ExclusiveStartShardId ExclusiveStartStreamArn ExclusiveStartTableName Expected ExpectedRevisionId ExportArn
-        ExportFormat ExportTime ExportType ExpressionAttributeNames ExpressionAttributeValues FilterExpression
-        FilterSpecification GlobalSecondaryIndexOverride GlobalSecondaryIndexUpdates GlobalSecondaryIndexes
-        GlobalTableName GlobalTableSettingsReplicationMode GlobalTableSourceArn GlobalTableWitnessUpdates ImportArn
+        ConfirmRemoveSelfResourceAccess ConsistentRead ContributorInsightsAction ContributorInsightsMode
+        DeletionProtectionEnabled DisassociationProtectionEnabled EnableKinesisStreamingConfiguration
+        ExclusiveStartBackupArn ExclusiveStartGlobalTableName ExclusiveStartKey ExclusiveStartShardId
+        ExclusiveStartStreamArn ExclusiveStartTableName Expected ExpectedRevisionId ExportArn ExportFormat ExportTime
+        ExportType ExpressionAttributeNames ExpressionAttributeValues FilterExpression FilterSpecification
+        GlobalSecondaryIndexOverride GlobalSecondaryIndexUpdates GlobalSecondaryIndexes GlobalTableName
+        GlobalTableSettingsReplicationMode GlobalTableSourceArn GlobalTableWitnessUpdates ImportArn
         IncrementalExportSpecification IndexName InputCompressionType InputFormat InputFormatOptions Item Key
         KeyConditionExpression KeyConditions KeySchema Limit LocalSecondaryIndexOverride LocalSecondaryIndexes
         MaxResults MultiRegionConsistency NextToken OnDemandThroughput OnDemandThroughputOverride PageSize Parameters

@@ -5,16 +5,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_control::{Stored, View};
+use quorate_dynamo_store::TapId;
 use quorate_metrics::{Recorder, Subject, Summary};
 
 use crate::api::counters::OPERATIONS;
 use crate::api::error::ApiError;
+use crate::api::hot_keys::HotKeys;
 use crate::api::items::admission::is_throttled;
+use crate::api::levels::record_levels;
+use crate::api::streams::label_of;
 use crate::model::{Billing, IndexNumber, TableNumber, TableRecord};
 
-const NAMESPACE: &str = "AWS/DynamoDB";
+pub(super) const NAMESPACE: &str = "AWS/DynamoDB";
 pub(super) const READ_UNITS: &str = "ConsumedReadCapacityUnits";
 pub(super) const WRITE_UNITS: &str = "ConsumedWriteCapacityUnits";
+pub(super) const RETURNED_BYTES: &str = "ReturnedBytes";
 const LATENCY: &str = "SuccessfulRequestLatency";
 
 /// The dimensions of a metric.
@@ -24,17 +29,23 @@ pub(super) enum Of {
     /// A global index, or the table itself.
     Index(TableNumber, IndexNumber),
     Operation(TableNumber, &'static str),
+    /// With its tap's id.
+    Stream(TableNumber, u64),
 }
 
 type Counted = HashMap<(Of, &'static str), Summary>;
 
 /// The samples of the present minute, in one region.
 #[derive(Default)]
-pub struct Usage(Mutex<Counted>);
+pub struct Usage {
+    counted: Mutex<Counted>,
+    /// For Contributor Insights.
+    pub hot_keys: HotKeys,
+}
 
 impl Usage {
     pub(super) fn count(&self, of: Of, metric: &'static str, value: f64) {
-        self.0
+        self.counted
             .lock()
             .expect("no holder panics")
             .entry((of, metric))
@@ -51,6 +62,25 @@ impl Usage {
         took: Duration,
     ) {
         let known = table.zip(OPERATIONS.into_iter().find(|known| *known == operation));
+        if let Some((table, error)) = table.zip(error) {
+            let reasons = error
+                .members
+                .get("CancellationReasons")
+                .and_then(|all| all.as_array())
+                .into_iter()
+                .flatten();
+            let conflicts = reasons
+                .filter(|it| it["Code"] == "TransactionConflict")
+                .count()
+                + usize::from(error.code == "TransactionConflictException");
+            if conflicts > 0 {
+                self.count(
+                    Of::Index(table, IndexNumber::TABLE),
+                    "TransactionConflict",
+                    conflicts as f64,
+                );
+            }
+        }
         match (known, error) {
             (Some((table, operation)), None) => self.count(
                 Of::Operation(table, operation),
@@ -82,8 +112,8 @@ impl Usage {
         loop {
             let (at_s, rest) = recorder.period();
             tokio::time::sleep(rest).await;
-            let counted = std::mem::take(&mut *self.0.lock().expect("no holder panics"));
-            match view.list::<TableRecord>() {
+            let counted = std::mem::take(&mut *self.counted.lock().expect("no holder panics"));
+            match record_levels(&recorder, at_s, &view).and_then(|()| view.list::<TableRecord>()) {
                 Ok(tables) => record(&recorder, at_s, &tables, &counted),
                 Err(error) => tracing::warn!(%error, "a minute of DynamoDB's metrics is lost"),
             }
@@ -129,6 +159,11 @@ fn record(recorder: &Recorder, at_s: u64, tables: &[Stored<TableRecord>], counte
     for ((of, metric), samples) in counted {
         let subject = match *of {
             Of::Region => Some(Subject::new(NAMESPACE)),
+            Of::Stream(table, tap) => subjects.get(&(table, IndexNumber::TABLE)).map(|table| {
+                table
+                    .with("Operation", "GetRecords")
+                    .with("StreamLabel", &label_of(TapId(tap)))
+            }),
             Of::Index(table, index) => subjects.get(&(table, index)).cloned(),
             Of::Operation(table, operation) => subjects
                 .get(&(table, IndexNumber::TABLE))
@@ -137,10 +172,10 @@ fn record(recorder: &Recorder, at_s: u64, tables: &[Stored<TableRecord>], counte
         if let Some(subject) = subject {
             recorder.add(
                 subject.metric(metric),
-                if *metric == LATENCY {
-                    "Milliseconds"
-                } else {
-                    "Count"
+                match *metric {
+                    LATENCY => "Milliseconds",
+                    RETURNED_BYTES => "Bytes",
+                    _ => "Count",
                 },
                 at_s,
                 samples,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use quorate_metrics::{Recorder, Subject};
 use tokio::sync::Notify;
 
 use quorate_base::{NodeId, UnixMillis};
@@ -24,7 +25,7 @@ use crate::host::replicas::Replicas;
 use crate::host::seat::Seat;
 use crate::host::splits::Reason;
 use crate::host::{changes, feed, moves, splits, transactions};
-use crate::messages::Refusal;
+use crate::messages::{Answer, Refusal};
 use crate::model::spec::{fed_indexes, ttl_attribute};
 use crate::model::{
     GlobalIndex, IndexFill, IndexNumber, PartitionNumber, PartitionRecord, PartitionState,
@@ -82,6 +83,7 @@ pub(crate) struct Reach {
     pub(crate) eventual_delay: Duration,
     /// How long streams keep their records.
     pub(crate) stream_retention: Duration,
+    pub(crate) recorder: Recorder,
 }
 
 /// The duties of a node's replicas.
@@ -363,7 +365,7 @@ impl Work {
             backfill(reach, replica, *index, *fill).await?;
         }
         if self.expires {
-            remove_expired(replica).await?;
+            remove_expired(reach, replica).await?;
         }
         Ok(())
     }
@@ -430,12 +432,25 @@ async fn report_serving(catalog: &Catalog, replica: &Replica) -> Result<(), Duty
     .await
 }
 
-async fn remove_expired(replica: &Arc<Replica>) -> Result<(), DutyError> {
+async fn remove_expired(reach: &Reach, replica: &Arc<Replica>) -> Result<(), DutyError> {
     let now_s = UnixMillis::now().0 / 1_000;
     replica.lead().await?;
+    let record = reach
+        .catalog
+        .view()
+        .read::<PartitionRecord>(&replica.number.record_id())?;
+    let table =
+        record.map(|it| Subject::new("AWS/DynamoDB").with("TableName", &it.record.table_name));
     for key in replica.partition.expired(now_s, EXPIRED_MAX)? {
         let write = WriteOp::Expire { key, now_s };
-        replica.write(&write, false).await?;
+        if matches!(replica.write(&write, false).await?, Answer::Wrote(wrote) if wrote.old_bytes > 0 && wrote.new_bytes == 0)
+        {
+            reach.recorder.sample(
+                table.as_slice(),
+                reach.recorder.period().0,
+                &[("TimeToLiveDeletedItemCount", "Count", Some(1.0))],
+            );
+        }
     }
     Ok(())
 }

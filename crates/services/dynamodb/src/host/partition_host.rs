@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_metrics::Recorder;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -41,7 +42,7 @@ const MANY_PARTITIONS: usize = 200;
 const TELL_AGAIN: Duration = Duration::from_millis(200);
 
 /// What a node's DynamoDB goes by.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct HostConfig {
     /// Seals items and logs.
     pub cipher: Cipher,
@@ -59,6 +60,8 @@ pub struct HostConfig {
     pub stream_retention: Duration,
     /// Whether the node has an archive.
     pub has_archive: bool,
+    /// The node's metrics.
+    pub recorder: Recorder,
 }
 
 /// Why a node cannot hold partitions.
@@ -269,6 +272,7 @@ impl PartitionHost {
             let mut bell = self.catalog.view().watch(&[String::from("dynamodb/")]);
             let mut known = Known::default();
             let reach = Reach {
+                recorder: self.config.recorder.clone(),
                 own: self.config.own.node.clone(),
                 catalog: self.catalog.clone(),
                 calls: self.calls.clone(),

@@ -1,6 +1,7 @@
 //! What DynamoDB keeps in the catalog: tables and where their partitions are. Items are never there.
 
 mod backup;
+mod contributors;
 mod deleted;
 mod global;
 mod ids;
@@ -15,6 +16,7 @@ mod transfer;
 
 pub use backup::{Backup, BackupKind, BackupMoment, BackupState, FailedRestore, Filling, Resumed};
 pub(crate) use backup::{Base, Chain, DAY_MS, DAYS_MAX, LogEnd};
+pub use contributors::{ContributorInsights, ContributorRule, Ranking};
 pub(crate) use deleted::{deleted_id, is_deleted, name_of};
 pub use global::Global;
 pub(crate) use ids::uuid;

@@ -8,6 +8,7 @@ use quorate_base::UnixMillis;
 use quorate_control::{Record, Stored, Txn};
 use quorate_dynamo_lang::ScalarType;
 
+use crate::model::contributors::ContributorInsights;
 use crate::model::ids::{IdCounter, IndexNumber, TableNumber, uuid};
 use crate::model::{Filling, Global, TableTaps};
 
@@ -241,6 +242,9 @@ pub struct TableRecord {
     /// The regions that may have its KMS key, if it was a replica or is restored from one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_key_regions: Vec<quorate_base::RegionName>,
+    /// The table and the global indexes that have Contributor Insights.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub contributor_insights: Vec<ContributorInsights>,
     /// Its streams, and the backups that read its changes.
     #[serde(default, skip_serializing_if = "TableTaps::is_unused")]
     pub taps: TableTaps,
@@ -298,6 +302,7 @@ impl TableRecord {
             resource_policy: None,
             resource_policy_revision: 0,
             former_key_regions: self.key_regions(),
+            contributor_insights: Vec::new(),
             taps: TableTaps::default(),
             filling: Some(filling),
             global: None,

@@ -1,6 +1,8 @@
 //! The metrics of `AWS/ElastiCache`, which each member measures once a minute.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
@@ -8,20 +10,18 @@ use tokio::task::JoinSet;
 use quorate_control::Stored;
 use quorate_engines::redis::RedisClient;
 use quorate_engines::{EngineError, HostUsage};
-use quorate_metrics::Subject;
+use quorate_metrics::{Recorder, Subject};
 
 use crate::agent::engine::{Engine, Server};
 use crate::agent::member::Member;
+use crate::agent::user_counts::{COMMAND_METRICS, OwnConnections, command_totals};
 use crate::catalogue::find_node_type;
 use crate::model::{Cache, CacheKind, Shard};
 
 /// Metrics that are one of an engine's own figures: name, unit, Redis' field and Memcached's.
-const LEVELS: [(&str, &str, &str); 5] = [
-    (
-        "CurrConnections",
-        "Count",
-        "connected_clients curr_connections",
-    ),
+const LEVELS: [(&str, &str, &str); 6] = [
+    ("SaveInProgress", "Count", "rdb_bgsave_in_progress"),
+    ("CurrConnections", "Count", "user_connections"),
     ("CurrItems", "Count", "keys curr_items"),
     ("BytesUsedForCache", "Bytes", "used_memory"),
     ("BytesUsedForCacheItems", "Bytes", "bytes"),
@@ -32,7 +32,8 @@ const LEVELS: [(&str, &str, &str); 5] = [
     ),
 ];
 /// Those that are the rise of one of its totals.
-const RISES: [(&str, &str, &str); 11] = [
+const RISES: [(&str, &str, &str); 12] = [
+    ("ReplicationBytes", "Bytes", "total_net_repl_output_bytes"),
     ("ElastiCacheProcessingUnits", "Count", "ecpus"),
     ("ThrottledCmds", "Count", "throttled"),
     ("Evictions", "Count", "evicted_keys evictions"),
@@ -44,7 +45,7 @@ const RISES: [(&str, &str, &str); 11] = [
     (
         "NewConnections",
         "Count",
-        "total_connections_received total_connections",
+        "total_connections_received total_connections minus_own_connections",
     ),
     (
         "NetworkBytesIn",
@@ -70,19 +71,30 @@ pub(crate) struct Measured {
     minute_s: Option<u64>,
     last: Option<(Instant, Reading)>,
     lag: JoinSet<()>,
+    own: OwnConnections,
+    /// To the primary and to this replica. They are kept, or `NewConnections` would count them.
+    lag_clients: Option<([SocketAddr; 2], Arc<[RedisClient; 2]>)>,
 }
 
 impl Reading {
-    async fn of(engine: &Engine, cache: &Cache) -> Result<Reading, EngineError> {
+    async fn of(
+        engine: &Engine,
+        cache: &Cache,
+        own: &mut OwnConnections,
+    ) -> Result<Reading, EngineError> {
         let mut figures = BTreeMap::new();
         match &engine.server {
-            Server::Memcached(server) => figures.extend(
-                server
-                    .stats()
-                    .await?
-                    .into_iter()
-                    .map(|(name, value)| (name, value as f64)),
-            ),
+            Server::Memcached(server) => {
+                let stats = server.stats().await?;
+                figures.extend(stats.get("curr_connections").map(|all| {
+                    (
+                        String::from("user_connections"),
+                        all.saturating_sub(1) as f64,
+                    )
+                }));
+                figures.extend(stats.into_iter().map(|(name, value)| (name, value as f64)));
+                own.total = server.polls();
+            }
             Server::Redis(server) => {
                 let info: String = server.client().ask(&["INFO"]).await?;
                 let fields = || info.lines().filter_map(|line| line.split_once(':'));
@@ -98,6 +110,9 @@ impl Reading {
                         .ok()
                 });
                 figures.insert("keys".into(), keys.sum::<u64>() as f64);
+                let clients: String = server.client().ask(&["CLIENT", "LIST"]).await?;
+                figures.insert("user_connections".into(), own.count(&clients) as f64);
+                figures.extend(command_totals(server.client()).await?);
             }
         }
         if let Some(open) = engine
@@ -113,11 +128,97 @@ impl Reading {
         }
         let usage = engine.process().usage().await?;
         figures.extend([
+            ("minus_own_connections".into(), -(own.total as f64)),
             ("cpu".into(), usage.cpu_s),
             ("resident".into(), usage.memory_bytes),
             ("swap".into(), usage.swap_bytes),
         ]);
         Ok(Reading(figures))
+    }
+
+    fn figures(
+        &self,
+        before: &Reading,
+        seconds: f64,
+        cache: &Cache,
+        host: &HostUsage,
+    ) -> Vec<(&'static str, &'static str, Option<f64>)> {
+        let rise = |fields| self.rise(before, fields);
+        let busy = |fields, cpus: f64| Some((100.0 * rise(fields)? / seconds / cpus).min(100.0));
+        let full = |without: f64| {
+            Some(100.0 * (self.get("used_memory")? - without) / self.get("maxmemory")?)
+        };
+        let evictable = self.get("mem_not_counted_for_evict").and_then(full);
+        let size = find_node_type(&cache.settings.node_type);
+        let free = size.zip(self.get("resident")).map(|(size, used)| {
+            (size.maxmemory_bytes as f64 - used).clamp(0.0, host.available_bytes)
+        });
+        let mut figures = vec![
+            (
+                "CPUUtilization",
+                "Percent",
+                size.and_then(|size| busy("cpu", host.cpus.min(size.vcpus.into()))),
+            ),
+            (
+                "EngineCPUUtilization",
+                "Percent",
+                busy("used_cpu_sys_main_thread used_cpu_user_main_thread", 1.0),
+            ),
+            ("DatabaseMemoryUsagePercentage", "Percent", full(0.0)),
+            (
+                "DatabaseMemoryUsageCountedForEvictPercentage",
+                "Percent",
+                evictable,
+            ),
+            (
+                "DatabaseCapacityUsageCountedForEvictPercentage",
+                "Percent",
+                evictable,
+            ),
+            (
+                "CacheHitRate",
+                "Percent",
+                rise("keyspace_hits")
+                    .zip(rise("keyspace_hits keyspace_misses"))
+                    .map(|(hits, all)| 100.0 * hits / all),
+            ),
+            ("FreeableMemory", "Bytes", free),
+            ("SwapUsage", "Bytes", self.get("swap")),
+        ];
+        figures.extend(LEVELS.map(|(name, unit, fields)| (name, unit, self.get(fields))));
+        figures.extend(RISES.map(|(name, unit, fields)| (name, unit, rise(fields))));
+        figures
+    }
+
+    /// None after a user has reset the statistics.
+    fn rise(&self, before: &Reading, fields: &str) -> Option<f64> {
+        Some(self.get(fields)? - before.get(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
+    }
+
+    /// As at AWS, a kind of command has no metrics until its first use.
+    fn record_commands(
+        &self,
+        before: &Reading,
+        recorder: &Recorder,
+        subjects: &[Subject],
+        at_s: u64,
+    ) {
+        for (name, _) in COMMAND_METRICS
+            .into_iter()
+            .filter(|(name, _)| self.get(name) > Some(0.0))
+        {
+            let latency = format!("{name}Latency");
+            let calls = self.rise(before, name);
+            let each_us = self
+                .rise(before, &latency)
+                .zip(calls)
+                .map(|(us, calls)| us / calls);
+            recorder.sample(
+                subjects,
+                at_s,
+                &[(name, "Count", calls), (&latency, "Microseconds", each_us)],
+            );
+        }
     }
 
     /// The sum of those of these fields that the engine has.
@@ -180,67 +281,27 @@ impl Member {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
-        let (now, host) = (
-            Reading::of(engine, &cache.record).await?,
-            HostUsage::read().map_err(EngineError::io("measure the host"))?,
-        );
+        if self
+            .measured
+            .last
+            .as_ref()
+            .is_none_or(|(at, _)| *at <= engine.since)
+        {
+            self.measured.own = OwnConnections::default();
+            self.measured.lag_clients = None;
+        }
+        let now = Reading::of(engine, &cache.record, &mut self.measured.own).await?;
+        let host = HostUsage::read().map_err(EngineError::io("measure the host"))?;
         let (since, before) = self
             .measured
             .last
             .take()
             .filter(|(at, _)| *at > engine.since)
             .unwrap_or((engine.process().started(), Reading::default()));
-        // A total falls when a user resets the statistics.
-        let rise = |fields| {
-            Some(now.get(fields)? - before.get(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
-        };
-        let busy = |fields, cpus: f64| {
-            Some((100.0 * rise(fields)? / since.elapsed().as_secs_f64() / cpus).min(100.0))
-        };
-        let full = |without: f64| {
-            Some(100.0 * (now.get("used_memory")? - without) / now.get("maxmemory")?)
-        };
-        let evictable = now.get("mem_not_counted_for_evict").and_then(full);
-        let size = find_node_type(&cache.record.settings.node_type);
-        let free = size.zip(now.get("resident")).map(|(size, used)| {
-            (size.maxmemory_bytes as f64 - used).clamp(0.0, host.available_bytes)
-        });
-        let mut figures = vec![
-            (
-                "CPUUtilization",
-                "Percent",
-                size.and_then(|size| busy("cpu", host.cpus.min(size.vcpus.into()))),
-            ),
-            (
-                "EngineCPUUtilization",
-                "Percent",
-                busy("used_cpu_sys_main_thread used_cpu_user_main_thread", 1.0),
-            ),
-            ("DatabaseMemoryUsagePercentage", "Percent", full(0.0)),
-            (
-                "DatabaseMemoryUsageCountedForEvictPercentage",
-                "Percent",
-                evictable,
-            ),
-            (
-                "DatabaseCapacityUsageCountedForEvictPercentage",
-                "Percent",
-                evictable,
-            ),
-            (
-                "CacheHitRate",
-                "Percent",
-                rise("keyspace_hits")
-                    .zip(rise("keyspace_hits keyspace_misses"))
-                    .map(|(hits, all)| 100.0 * hits / all),
-            ),
-            ("FreeableMemory", "Bytes", free),
-            ("SwapUsage", "Bytes", now.get("swap")),
-        ];
-        figures.extend(LEVELS.map(|(name, unit, fields)| (name, unit, now.get(fields))));
-        figures.extend(RISES.map(|(name, unit, fields)| (name, unit, rise(fields))));
+        let figures = now.figures(&before, since.elapsed().as_secs_f64(), &cache.record, &host);
         let subjects = self.subjects(cache, shard);
         self.host.recorder.sample(&subjects, at_s, &figures);
+        now.record_commands(&before, &self.host.recorder, &subjects, at_s);
         self.measured.last = Some((Instant::now(), now));
         self.measure_lag(&cache.record, subjects, at_s)
     }
@@ -256,13 +317,18 @@ impl Member {
         if let Some(engine) = &self.engine
             && let Some(primary) = engine.role.filter(|_| self.measured.lag.is_empty())
         {
+            let ends = [primary, engine.listen];
+            let clients = match self.measured.lag_clients.take() {
+                Some((kept, clients)) if kept == ends => clients,
+                _ => Arc::new([
+                    self.host.reach(cache, primary)?,
+                    self.host.reach(cache, engine.listen)?,
+                ]),
+            };
+            self.measured.lag_clients = Some((ends, clients.clone()));
             // A task of its own: a silent primary must not hold up the agent that is to replace it.
-            let clients = [
-                self.host.reach(cache, primary)?,
-                self.host.reach(cache, engine.listen)?,
-            ];
             self.measured.lag.spawn(async move {
-                match lag_s(clients).await {
+                match lag_s(&clients).await {
                     Ok(lag_s) => recorder.sample(
                         &subjects,
                         at_s,
@@ -277,7 +343,7 @@ impl Member {
 }
 
 /// The time that a replica takes to get what its primary has now, up to a minute.
-async fn lag_s([primary, replica]: [RedisClient; 2]) -> Result<f64, EngineError> {
+async fn lag_s([primary, replica]: &[RedisClient; 2]) -> Result<f64, EngineError> {
     let (written, began, mut lag_s) = (primary.info().await?.offset, Instant::now(), 0.0);
     while lag_s < 60.0 && replica.info().await?.offset < written {
         tokio::time::sleep(LAG_POLL.max(began.elapsed() / 10)).await;

@@ -15,8 +15,10 @@ mod handover;
 mod host;
 mod host_faults;
 mod in_sync;
+mod log_delivery;
 mod logins;
 mod look;
+mod loss;
 mod marker;
 mod member;
 mod memcached;
@@ -33,9 +35,11 @@ mod snapshot;
 mod start;
 mod supervise;
 mod survey;
+mod user_counts;
 mod wanted;
 
 pub use host::{AgentConfig, AgentHost, Installs};
+pub use log_delivery::{CacheLog, CacheLogs};
 pub use look::member_folder;
 pub use run::run_agent;
 

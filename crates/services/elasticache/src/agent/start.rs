@@ -109,6 +109,7 @@ impl Member {
             }
             other => other?,
         }
+        self.report_loss(cache, record, leads);
         self.tell_refused(cache).await?;
         self.note_started(cache, listen, record.restarts).await
     }

@@ -14,6 +14,7 @@ mod event;
 pub mod members;
 mod model;
 mod node_type;
+mod notification;
 mod parameter_group;
 mod region;
 mod replication_group;

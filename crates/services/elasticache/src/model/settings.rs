@@ -66,9 +66,9 @@ pub struct Settings {
     pub maintenance_window: String,
     /// `AutoMinorVersionUpgrade`.
     pub auto_minor_version_upgrade: bool,
-    /// `NotificationTopicArn`: recorded as asked.
+    /// `NotificationTopicArn`.
     pub notification_topic_arn: Option<String>,
-    /// `LogDeliveryConfigurations`, one for each type of log: recorded as asked.
+    /// `LogDeliveryConfigurations`, one for each type of log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_delivery: Vec<LogDelivery>,
     /// The members that have no field of their own.

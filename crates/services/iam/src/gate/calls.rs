@@ -124,6 +124,12 @@ impl Gate {
         self.enforces() && (id.starts_with("AKIA") || id.starts_with("ASIA"))
     }
 
+    /// Whether the console offers an action. The call itself is authorized as usual.
+    #[must_use]
+    pub fn could_allow(&self, caller: &Caller, action: &str) -> bool {
+        !self.enforces() || caller.key.rights.could_allow(action)
+    }
+
     fn enforces(&self) -> bool {
         matches!(self.enforcement, Enforcement::Enforce | Enforcement::Strict)
     }

@@ -144,7 +144,7 @@ impl AgentHost {
     }
 
     /// The server that runs here for an instance.
-    pub(super) fn server_of(&self, resource_id: &str) -> Option<Arc<dyn SqlServer>> {
+    pub fn server_of(&self, resource_id: &str) -> Option<Arc<dyn SqlServer>> {
         self.servers().get(resource_id).cloned()
     }
 

@@ -83,6 +83,7 @@ fn name_of(log: EngineLog, part: &LogStretch) -> String {
         EngineLog::SlowQuery => "slowquery/mysql-slowquery.log",
         EngineLog::General => "general/mysql-general.log",
         EngineLog::Audit => "audit/server_audit.log",
+        EngineLog::Cache => unreachable!("no DB instance has this log"),
     };
     match part.hour_ms {
         // As in 2026-12-22T13:00:00.000Z.

@@ -146,6 +146,8 @@ pub(crate) struct Member {
     /// Rings when one of these is over.
     pub(crate) grown: Arc<Notify>,
     pub(crate) tries: Tries,
+    /// Whether the copy that is being made has had its event.
+    pub(crate) is_loss_reported: bool,
     pub(crate) starts: Starts,
     pub(crate) last_step: Option<MemberStep>,
     /// Its place in the node's queue, during a heavy step.
@@ -204,6 +206,7 @@ impl Member {
             analyzing: None,
             grown: Arc::default(),
             tries: Tries::default(),
+            is_loss_reported: false,
             starts: Starts::default(),
             last_step: None,
             turn: None,

@@ -7,7 +7,7 @@ use std::time::Instant;
 use tokio::task::JoinSet;
 
 use quorate_control::{CatalogError, Stored};
-use quorate_engines::{Activity, EngineError, HostUsage, SqlServer, Usage};
+use quorate_engines::{Activity, EngineError, HostUsage, IoTime, LogUsage, SqlServer, Usage};
 use quorate_metrics::Subject;
 
 use crate::agent::disk::disk_of;
@@ -131,6 +131,7 @@ fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogEr
 struct Last {
     usage: Option<(Instant, Usage)>,
     activity: Option<(Instant, Activity)>,
+    log: Option<(Instant, LogUsage)>,
 }
 
 impl Last {
@@ -204,7 +205,27 @@ impl Last {
                 disk_of(&host.config.clusters).map(|disk| free.min(disk.free_bytes) as f64),
             )]);
         }
+        sample(&self.log_figures(server.log_usage().await?));
         Ok(())
+    }
+
+    fn log_figures(&mut self, now: LogUsage) -> [(&'static str, &'static str, Option<f64>); 5] {
+        let rate = self
+            .log
+            .replace((Instant::now(), now))
+            .and_then(|(since, before)| {
+                Some(
+                    (now.wal_position? - before.wal_position?).max(0.0)
+                        / since.elapsed().as_secs_f64(),
+                )
+            });
+        [
+            ("BinLogDiskUsage", "Bytes", now.binlog_bytes),
+            ("TransactionLogsDiskUsage", "Bytes", now.wal_bytes),
+            ("TransactionLogsGeneration", "Bytes/Second", rate),
+            ("OldestReplicationSlotLag", "Bytes", now.slot_lag_bytes),
+            ("ReplicationSlotDiskUsage", "Bytes", now.slot_bytes),
+        ]
     }
 }
 
@@ -212,7 +233,7 @@ fn rates(
     before: Activity,
     now: Activity,
     seconds: f64,
-) -> [(&'static str, &'static str, Option<f64>); 8] {
+) -> [(&'static str, &'static str, Option<f64>); 10] {
     // A total falls when a user resets the statistics or drops a database.
     let rise = |total: fn(Activity) -> Option<f64>| {
         Some(total(now)? - total(before)?).filter(|rise| *rise >= 0.0)
@@ -222,7 +243,11 @@ fn rates(
         rise(|it| Some(it.reads)),
         rise(|it| it.writes),
     );
-    let each = |time_s: Option<f64>, count: Option<f64>| Some(time_s? / count?.max(1.0));
+    let latency = |time: fn(Activity) -> Option<IoTime>| {
+        let (now, before) = time(now).zip(time(before))?;
+        Some((now.seconds - before.seconds) / (now.operations - before.operations).max(1.0))
+            .filter(|each| *each >= 0.0)
+    };
     [
         (
             "ReadIOPS",
@@ -244,11 +269,17 @@ fn rates(
             "Bytes/Second",
             writes.map(|count| count * now.page_bytes / seconds),
         ),
-        ("ReadLatency", "Seconds", each(rise(|it| it.read_s), reads)),
+        ("ReadLatency", "Seconds", latency(|it| it.read_time)),
+        ("WriteLatency", "Seconds", latency(|it| it.write_time)),
         (
-            "WriteLatency",
-            "Seconds",
-            each(rise(|it| it.write_s), writes),
+            "NetworkReceiveThroughput",
+            "Bytes/Second",
+            rise(|it| it.received_bytes).map(|bytes| bytes / seconds),
+        ),
+        (
+            "NetworkTransmitThroughput",
+            "Bytes/Second",
+            rise(|it| it.sent_bytes).map(|bytes| bytes / seconds),
         ),
         (
             "Deadlocks",

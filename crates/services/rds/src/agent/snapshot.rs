@@ -14,7 +14,7 @@ use crate::agent::driver::StepError;
 use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::taking::{Attempt, Format, Taken, Wanted};
-use crate::events::instance_snapshot_event;
+use crate::events::{instance_snapshot_event, with_backup_event};
 use crate::model::{
     EventCategory, Host, InstanceBackup, Snapshot, SnapshotObject, SnapshotStatus, resource_id,
 };
@@ -234,6 +234,9 @@ impl Member {
                 let now = UnixMillis::now();
                 let (event_id, event) = instance_snapshot_event(now, owner, id, &message, category);
                 txn = txn.put(&event_id, &event);
+                if why.is_none() {
+                    txn = with_backup_event(txn, now, owner, &snapshot);
+                }
             }
             self.host.catalog.commit(txn).await.map(|_| ())
         });

@@ -38,7 +38,10 @@ impl Member {
             MemberStep::Stop => self.stop_engine(look, facts).await?,
             MemberStep::Remove => return self.remove(look, facts).await,
             MemberStep::Initialize => self.initialize(look, facts).await?,
-            MemberStep::Copy(upstream) => return engine.copy(self, look, &upstream).await,
+            MemberStep::Copy(upstream) => {
+                self.report_lost_copy(look).await?;
+                return engine.copy(self, look, &upstream).await;
+            }
             MemberStep::Turn(upstream) => {
                 self.mark(look, &upstream.lineage, MemberRole::Standby)?;
             }
@@ -52,7 +55,10 @@ impl Member {
                 return Ok(Progress::Waiting);
             }
             MemberStep::StartLeader => self.start_leader(look, facts).await?,
-            MemberStep::StartFollower(upstream) => self.start_follower(look, upstream).await?,
+            MemberStep::StartFollower(upstream) => {
+                self.is_loss_reported = false;
+                self.start_follower(look, upstream).await?;
+            }
             MemberStep::Upgrade => return self.go_on_upgrading(look, facts).await,
             MemberStep::Promote => self.promote(look, facts).await?,
             MemberStep::ReportDown => self.report_down(look, facts).await?,
@@ -186,6 +192,31 @@ impl Member {
         }
         self.mark(look, &facts.own, MemberRole::Primary)?;
         Ok(())
+    }
+
+    /// Writes one event for a follower that has run, and has no data any more.
+    async fn report_lost_copy(&mut self, look: &Look) -> Result<(), StepError> {
+        let own = look.instance().topology.members.get(&self.host.config.node);
+        if !self.is_loss_reported
+            && own.is_some_and(|it| matches!(it.state, MemberState::Running | MemberState::Failed))
+        {
+            look.write(
+                &self.host,
+                Some((&self.rebuild_message(), EventCategory::Recovery)),
+                true,
+                |_| {},
+            )
+            .await?;
+            self.is_loss_reported = true;
+        }
+        Ok(())
+    }
+
+    pub(super) fn rebuild_message(&self) -> String {
+        format!(
+            "A copy is rebuilt: the data in {} is replaced",
+            self.host.config.node.zone()
+        )
     }
 
     /// Says that a follower's data is being made.

@@ -62,7 +62,7 @@ fn to_element(event: &Event) -> Element {
         .field("SourceArn", &event.source_arn)
 }
 
-fn source_word(source: EventSource) -> &'static str {
+pub(super) fn source_word(source: EventSource) -> &'static str {
     match source {
         EventSource::DbInstance => "db-instance",
         EventSource::DbParameterGroup => "db-parameter-group",
@@ -72,7 +72,7 @@ fn source_word(source: EventSource) -> &'static str {
     }
 }
 
-fn category_word(category: EventCategory) -> &'static str {
+pub(super) fn category_word(category: EventCategory) -> &'static str {
     match category {
         EventCategory::Backup => "backup",
         EventCategory::Availability => "availability",

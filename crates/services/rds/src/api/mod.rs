@@ -29,6 +29,7 @@ pub mod members;
 mod migration;
 mod model;
 pub(crate) mod moment;
+mod notification;
 pub(crate) mod option_group;
 pub(crate) mod parameter_group;
 pub(crate) mod ports;

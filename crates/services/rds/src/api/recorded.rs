@@ -20,7 +20,7 @@ const RETENTION_DAYS_LONG: u32 = 731;
 const MONTH_DAYS: u32 = 31;
 
 /// The logs that an engine can export.
-fn logs_of(engine: &str) -> &'static [&'static str] {
+pub(crate) fn logs_of(engine: &str) -> &'static [&'static str] {
     match engine {
         "aurora-mysql" => &[
             "audit",

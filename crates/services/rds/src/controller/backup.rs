@@ -251,7 +251,10 @@ pub(super) fn ordered_snapshot(
     let (event_id, event) =
         instance_snapshot_event(world.now, owner, &id, message, EventCategory::Creation);
     let txn = Txn::new().insert(&id, &snapshot).put(&event_id, &event);
-    Some((id, txn))
+    Some((
+        id,
+        crate::events::with_backup_event(txn, world.now, owner, &snapshot),
+    ))
 }
 
 #[cfg(test)]

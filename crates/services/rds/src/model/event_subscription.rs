@@ -1,4 +1,4 @@
-//! Who wants to hear of events. Recorded and shown: there is no SNS here to tell them by.
+//! The events that are published to an SNS topic.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Options of AWS's that have no effect here.
+//! Options of AWS's that do not change how an engine runs. Most have no effect; `monitored` reads those for logs and Performance Insights.
 
 use serde::{Deserialize, Serialize};
 

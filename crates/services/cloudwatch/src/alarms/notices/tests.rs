@@ -68,6 +68,7 @@ async fn region() -> (WatchRegion, Arc<Webhook>) {
         catalog,
         history: History::new(Default::default(), Vec::new(), caller),
         notifier: webhook.clone(),
+        rules: None,
     };
     (region, webhook)
 }

@@ -5,11 +5,12 @@
 
 use serde_json::{Map, Value};
 
-use quorate_dynamo_lang::item_bytes;
+use quorate_dynamo_lang::{AttributeValue, KeyCondition, item_bytes};
 use quorate_dynamo_store::WriteOp;
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;
+use crate::api::hot_keys::Contributor;
 use crate::api::items::cancellation::cancelled_because;
 use crate::api::items::capacity::{Consumed, Units};
 use crate::api::usage::{Of, READ_UNITS, WRITE_UNITS};
@@ -24,6 +25,8 @@ use crate::throttle::{Key, Limit, Limits, Side, UNIT};
 const BURST_S: u64 = 300;
 /// Maxima on demand are no reservation: nothing is saved up.
 const ON_DEMAND_BURST_S: u64 = 1;
+/// As at AWS, Contributor Insights counts a write unit as three read units.
+const WRITE_WEIGHT: u64 = 3;
 
 /// What was taken for an operation, by limit. One that fails has cost that much.
 #[must_use]
@@ -32,23 +35,28 @@ pub(crate) struct Admitted {
     held: Vec<(Key, u64)>,
     /// The table or index that a read is counted for, also without a limit.
     read_of: Option<Of>,
+    contributors: Vec<Contributor>,
 }
 
 /// Lets a read of the table (`IndexNumber::TABLE`) or of one of its global indexes in.
 ///
 /// # Errors
 /// AWS's throttling exceptions.
-pub(crate) async fn read(
+pub(crate) async fn read<'k>(
     context: &Context<'_>,
     route: &TableRoute,
     index: IndexNumber,
     strong: bool,
+    key: impl Fn(&str) -> Option<&'k AttributeValue>,
 ) -> Result<Admitted, ApiError> {
     let record = &route.table.record;
     let global = record.global_indexes.iter().find(|i| i.number == index);
     let throughput = global.map_or(&record.throughput, |index| &index.throughput);
     let mut gate = Gate::of(context, route, Side::Read);
     gate.admitted.read_of = Some(Of::Index(record.number, index));
+    gate.admitted
+        .contributors
+        .extend(Contributor::of(record, index, key));
     let estimate = Units::read(0, strong).millis();
     gate.pass(index, throughput, || estimate).await?;
     Ok(gate.admitted)
@@ -65,6 +73,12 @@ pub(crate) async fn write(
 ) -> Result<Admitted, ApiError> {
     let record = &route.table.record;
     let mut gate = Gate::of(context, route, Side::Write);
+    gate.admitted.contributors.extend(
+        record
+            .contributor_insights
+            .iter()
+            .filter_map(|it| Contributor::of(record, it.index, |name| op.key().get(name))),
+    );
     let estimate = || match op {
         WriteOp::Put { item, .. } => Units::write(item_bytes(item) as u64).millis(),
         _ => Units::write(0).millis(),
@@ -82,6 +96,13 @@ pub(crate) async fn write(
 impl Admitted {
     /// Charges a read.
     pub(crate) fn settle_read(self, context: &Context<'_>, units: Units) {
+        for by in self.contributors {
+            context
+                .region
+                .usage
+                .hot_keys
+                .count(by, false, units.millis());
+        }
         if let Some(of) = self.read_of {
             count(context, of, READ_UNITS, units);
         }
@@ -123,16 +144,22 @@ impl Admitted {
                 );
             }
         }
-        for (key, estimate) in self.held {
-            let cost = if key.index == IndexNumber::TABLE {
-                own
+        let cost = |number| {
+            if number == IndexNumber::TABLE {
+                own.millis()
             } else {
-                let index = record.global_indexes.iter().find(|i| i.number == key.index);
-                let units = index.and_then(|index| consumed.global.get(&index.name));
-                units.copied().unwrap_or_default()
-            };
-            let limits = &context.region.limits;
-            limits.settle(key, estimate, cost.millis());
+                let index = record.global_indexes.iter().find(|it| it.number == number);
+                index
+                    .and_then(|index| consumed.global.get(&index.name))
+                    .map_or(0, |units| units.millis())
+            }
+        };
+        for (key, estimate) in self.held {
+            context.region.limits.settle(key, estimate, cost(key.index));
+        }
+        for by in self.contributors {
+            let weight = WRITE_WEIGHT * cost(by.index);
+            context.region.usage.hot_keys.count(by, false, weight);
         }
     }
 }
@@ -148,6 +175,29 @@ pub(crate) fn count_failed_condition(context: &Context<'_>, record: &TableRecord
             units,
         );
     }
+}
+
+/// The value that a query gives to an attribute of the partition key.
+pub(crate) fn partition_key<'k>(query: &'k KeyCondition, name: &str) -> Option<&'k AttributeValue> {
+    query
+        .hash
+        .iter()
+        .find(|(own, _)| own == name)
+        .map(|(_, value)| value)
+}
+
+/// Counts the items of a page.
+pub(crate) fn count_returned(
+    context: &Context<'_>,
+    route: &TableRoute,
+    operation: &'static str,
+    items: u64,
+) {
+    context.region.usage.count(
+        Of::Operation(route.table.record.number, operation),
+        "ReturnedItemCount",
+        items as f64,
+    );
 }
 
 fn count(context: &Context<'_>, of: Of, metric: &'static str, units: Units) {
@@ -260,6 +310,14 @@ impl<'a> Gate<'a> {
         region
             .usage
             .count(Of::Index(record.number, index), metric, 1.0);
+        for by in self
+            .admitted
+            .contributors
+            .drain(..)
+            .filter(|by| by.index == index)
+        {
+            region.usage.hot_keys.count(by, true, UNIT);
+        }
         std::mem::take(&mut self.admitted).give_back(self.context);
         Err(refusal(record.billing, index))
     }

@@ -132,7 +132,11 @@ async fn fetch_all(
         fetched.insert(at, part.keys.iter().map(|_| waiting()).collect());
         let strong = part.freshness == Freshness::Strong;
         for (place, (key, to)) in part.keys.iter().enumerate() {
-            let admitted = admission::read(context, &part.route, IndexNumber::TABLE, strong).await;
+            let admitted =
+                admission::read(context, &part.route, IndexNumber::TABLE, strong, |name| {
+                    key.get(name)
+                })
+                .await;
             let admitted = match admitted {
                 Ok(admitted) => admitted,
                 Err(e) if admission::is_throttled(&e) => {

@@ -50,7 +50,10 @@ pub(crate) async fn get_item(context: &Context<'_>, bytes: &Bytes) -> Result<Vec
     )?;
     let freshness = freshness(input.consistent_read);
     let strong = freshness == Freshness::Strong;
-    let admitted = admission::read(context, &table, IndexNumber::TABLE, strong).await?;
+    let admitted = admission::read(context, &table, IndexNumber::TABLE, strong, |name| {
+        key.get(name)
+    })
+    .await?;
     let found = fetch(
         context,
         target::of_key(name, &schema, &key)?,

@@ -82,8 +82,12 @@ pub(crate) async fn query(context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8
     };
     let forward = input.scan_index_forward != Some(false);
     let strong = freshness == Freshness::Strong;
-    let admitted = admission::read(context, &table, source.partitions_of(), strong).await?;
+    let admitted = admission::read(context, &table, source.partitions_of(), strong, |name| {
+        admission::partition_key(&condition, name)
+    })
+    .await?;
     let mut searched = pages.query(condition, forward, start).await?;
+    admission::count_returned(context, &table, "Query", searched.count);
     // Such a query takes no start key, so it must not hand one out.
     searched.last.take_if(|_| source.has_one_row_per_key());
     admitted.settle_read(context, searched.units(strong));
@@ -118,8 +122,10 @@ pub(crate) async fn scan(context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>
         limit: input.limit.and_then(|limit| u32::try_from(limit).ok()),
     };
     let strong = freshness == Freshness::Strong;
-    let admitted = admission::read(context, &table, source.partitions_of(), strong).await?;
+    let admitted =
+        admission::read(context, &table, source.partitions_of(), strong, |_| None).await?;
     let searched = pages.scan(segment, start).await?;
+    admission::count_returned(context, &table, "Scan", searched.count);
     admitted.settle_read(context, searched.units(strong));
     Ok(answer(
         &source, name, &input, &selection, freshness, searched,

@@ -169,8 +169,15 @@ pub(crate) async fn snapshot(
     let tables = wanted.iter();
     let tables = tables.map(|one| target::table(context, &one.position.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
-    let asked = tables.iter();
-    let asked = asked.map(|table| admission::read(context, table, IndexNumber::TABLE, true));
+    let asked = (0..wanted.len()).map(|at| {
+        admission::read(
+            context,
+            &tables[at],
+            IndexNumber::TABLE,
+            true,
+            move |name| wanted[at].key.get(name),
+        )
+    });
     let admitted = admission::all(context, asked).await?;
     let found = unchanged(context, wanted).await?;
     for (admitted, found) in admitted.into_iter().zip(&found) {

@@ -212,7 +212,10 @@ async fn prepare_read(
     schema.check_key(&key)?;
     let freshness = get::freshness(consistent);
     let strong = freshness == Freshness::Strong;
-    let admitted = admission::read(context, &table, IndexNumber::TABLE, strong).await?;
+    let admitted = admission::read(context, &table, IndexNumber::TABLE, strong, |name| {
+        key.get(name)
+    })
+    .await?;
     let call = Box::new(Call {
         to: target::of_key(&select.table, &schema, &key)?,
         op: Op::Get {

@@ -75,9 +75,23 @@ pub(super) async fn run(
         limit: options.limit,
     };
     let strong = freshness == Freshness::Strong;
-    let admitted = admission::read(context, &table, source.partitions_of(), strong).await?;
+    let only_key = |name: &str| match &plan {
+        KeyPlan::Items { keys, .. } if keys.len() == 1 => keys[0].get(name),
+        KeyPlan::Partitions { queries, .. } if queries.len() == 1 => {
+            admission::partition_key(&queries[0], name)
+        }
+        _ => None,
+    };
+    let admitted =
+        admission::read(context, &table, source.partitions_of(), strong, only_key).await?;
     let found = reading.carry_out(plan, options.from).await?;
     admitted.settle_read(context, found.consumed.total());
+    admission::count_returned(
+        context,
+        &table,
+        "ExecuteStatement",
+        found.items.len() as u64,
+    );
     Ok(found)
 }
 

@@ -71,6 +71,17 @@ pub(super) fn needs(
             needs.push(Need::new("kinesis:PutRecords", text(&body[m::StreamArn])));
             needs
         }
+        Op::DescribeContributorInsights | Op::UpdateContributorInsights => {
+            let own = body[m::IndexName].as_str().map_or(own, |index| {
+                on(context, operation, &format!("{named}/index/{index}"))
+            });
+            // Its reports show the table's keys.
+            if operation == Op::UpdateContributorInsights {
+                with_item_needs(context, vec![own])?
+            } else {
+                vec![own]
+            }
+        }
         Op::CreateTable => creation(context, operation, &body)?,
         Op::ImportTable => {
             let source = &body[m::S3BucketSource];

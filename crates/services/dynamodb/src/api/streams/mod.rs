@@ -10,6 +10,7 @@ use crate::api::constraints::Body;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 
+pub(crate) use names::label_of;
 pub(crate) use names::{VIEW_TYPES, iterated_stream, label, stream_arn, view_name, view_of};
 
 /// Runs an operation and returns the answer's body.

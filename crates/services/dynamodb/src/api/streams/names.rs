@@ -32,7 +32,7 @@ pub(crate) fn label(stream: &Stream) -> String {
     label_of(stream.tap)
 }
 
-fn label_of(tap: TapId) -> String {
+pub(crate) fn label_of(tap: TapId) -> String {
     UnixMillis(tap.0).to_iso8601().replace('Z', "")
 }
 

@@ -12,6 +12,7 @@ use crate::api::error::ApiError;
 use crate::api::items::answer::item_value;
 use crate::api::streams::describe::{find, find_by, not_found};
 use crate::api::streams::names::{ShardIterator, sequence_name, sequence_of, shard_of, view_name};
+use crate::api::usage::{Of, RETURNED_BYTES};
 use crate::messages::{Answer, ChangeOp, Op, ShardPage, ShardRead, ShardStart};
 use crate::model::{PartitionNumber, PartitionRecord, Stream, TableRecord};
 use crate::routing::{Destination, RouteError};
@@ -116,6 +117,22 @@ pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Resul
     let records: Result<Value, _> = records.collect();
     let mut answer = json!({});
     answer["Records"] = records.map_err(|error| ApiError::internal(error.to_string()))?;
+    if !context.is_internal() {
+        let sizes = answer["Records"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it["dynamodb"]["SizeBytes"].as_u64());
+        for (metric, value) in [
+            ("ReturnedRecordsCount", page.changes.len() as u64),
+            (RETURNED_BYTES, sizes.sum()),
+        ] {
+            context
+                .region
+                .usage
+                .count(Of::Stream(table.number, tap.0), metric, value as f64);
+        }
+    }
     if !is_end {
         iterator.next = page.next;
         answer["NextShardIterator"] = json!(iterator.write(UnixMillis::now()));

@@ -167,6 +167,7 @@ impl<'j> Request<'j> {
             ttl: None,
             resource_policy: self.policy.map(rules::policy).transpose()?,
             former_key_regions: Vec::new(),
+            contributor_insights: Vec::new(),
             resource_policy_revision: u64::from(self.policy.is_some()),
             taps,
             filling: None,

@@ -9,7 +9,7 @@ use crate::api::error::ApiError;
 use crate::api::tables::backups::transfer::{EXPORTS, IMPORTS};
 use crate::api::tables::backups::{asked, continuous, export, import, restore};
 use crate::api::tables::{
-    create, delete, information, kinesis, policy, read, replicas, tags, ttl, update,
+    contributors, create, delete, information, kinesis, policy, read, replicas, tags, ttl, update,
 };
 
 /// Runs a table operation; `None` when the name is none of them.
@@ -40,6 +40,9 @@ const OPERATIONS: &[&str] = &[
     "PutResourcePolicy",
     "GetResourcePolicy",
     "DeleteResourcePolicy",
+    "UpdateContributorInsights",
+    "DescribeContributorInsights",
+    "ListContributorInsights",
     "DescribeLimits",
     "DescribeEndpoints",
     "DescribeContinuousBackups",
@@ -86,6 +89,9 @@ async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Ve
         "DisableKinesisStreamingDestination" => kinesis::disable(context, &fields).await,
         "UpdateKinesisStreamingDestination" => kinesis::update(context, &fields).await,
         "DescribeKinesisStreamingDestination" => kinesis::describe(context, &body).await,
+        "UpdateContributorInsights" => contributors::update(context, &fields).await,
+        "DescribeContributorInsights" => contributors::describe(context, &fields).await,
+        "ListContributorInsights" => contributors::list(context, &fields).await,
         "DescribeLimits" => Ok(information::limits()),
         "DescribeEndpoints" => Ok(information::endpoints(context)),
         "DescribeContinuousBackups" => continuous::describe(context, &body).await,

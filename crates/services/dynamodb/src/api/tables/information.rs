@@ -5,14 +5,16 @@ use serde_json::{Value, json};
 use crate::api::context::Context;
 use crate::api::tables::rules::TABLE_UNITS_MAX;
 
+/// It is reported, and not enforced.
+pub(crate) const ACCOUNT_UNITS_MAX: i64 = 2 * TABLE_UNITS_MAX;
 /// How long a client may keep an endpoint.
 const ENDPOINT_MINUTES: u32 = 1440;
 
 /// `DescribeLimits`: AWS's quotas of a table; the account's follow from them as with AWS.
 pub(super) fn limits() -> Value {
     json!({
-        "AccountMaxReadCapacityUnits": 2 * TABLE_UNITS_MAX,
-        "AccountMaxWriteCapacityUnits": 2 * TABLE_UNITS_MAX,
+        "AccountMaxReadCapacityUnits": ACCOUNT_UNITS_MAX,
+        "AccountMaxWriteCapacityUnits": ACCOUNT_UNITS_MAX,
         "TableMaxReadCapacityUnits": TABLE_UNITS_MAX,
         "TableMaxWriteCapacityUnits": TABLE_UNITS_MAX,
     })

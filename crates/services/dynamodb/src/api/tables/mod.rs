@@ -3,6 +3,7 @@
 //! The controller carries out what is written here. Must not know where partitions are.
 
 mod backups;
+mod contributors;
 mod create;
 mod delete;
 mod describe;
@@ -24,3 +25,5 @@ mod update;
 
 pub(crate) use describe::key_schema;
 pub(crate) use dispatch::dispatch;
+pub(super) use information::ACCOUNT_UNITS_MAX;
+pub(super) use rules::TABLE_UNITS_MAX;

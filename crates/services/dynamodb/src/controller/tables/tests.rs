@@ -47,6 +47,7 @@ fn table(status: TableStatus) -> TableRecord {
         ttl: None,
         resource_policy: None,
         former_key_regions: Vec::new(),
+        contributor_insights: Vec::new(),
         resource_policy_revision: 0,
         taps: Default::default(),
         filling: None,

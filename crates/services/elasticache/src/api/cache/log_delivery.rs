@@ -1,4 +1,4 @@
-//! `LogDeliveryConfigurations`: where a cache's logs are to go. They are recorded and shown; nothing is delivered.
+//! `LogDeliveryConfigurations`: where a cache's logs are to go.
 
 use quorate_wire::query::Params;
 use quorate_wire::xml::Element;

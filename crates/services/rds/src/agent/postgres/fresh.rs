@@ -17,6 +17,7 @@ use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::member::{Lineage, UpstreamFacts};
 use crate::decide::stream::FreshCopy;
+use crate::model::EventCategory;
 use crate::model::Instance;
 
 /// First and longest pause after a copy that could not be made while the engine runs on the present one.
@@ -166,7 +167,13 @@ impl Member {
         let role = look.instance().topology.role_of(&node);
         let seen = look.instance().topology.members.get(&node);
         if let Some(present) = seen.map(|member| member.incarnation) {
-            look.change(&self.host, None, |instance| {
+            let message = self.rebuild_message();
+            let event = self
+                .paths
+                .marker()
+                .exists()
+                .then_some((message.as_str(), EventCategory::Recovery));
+            look.change(&self.host, event, |instance| {
                 let topology = &mut instance.topology;
                 topology.begin_another_life(&node, present, UnixMillis::now());
             })

@@ -93,7 +93,6 @@ fn orderable_element(
     let no = [
         "SupportsStorageThroughput",
         "SupportsEnhancedMonitoring",
-        "SupportsPerformanceInsights",
         "SupportsStorageAutoscaling",
         "SupportsKerberosAuthentication",
         "OutpostCapable",
@@ -102,6 +101,7 @@ fn orderable_element(
     Element::new("OrderableDBInstanceOption")
         .field("Engine", engine.name())
         .field("EngineVersion", version)
+        .field("SupportsPerformanceInsights", true)
         .field("SupportsGlobalDatabases", engine.is_clusters())
         .field("DBInstanceClass", &class.name)
         .field("LicenseModel", engine.packaged_program().license())

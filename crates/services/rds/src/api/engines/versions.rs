@@ -84,9 +84,8 @@ fn version_element(
     let is_major = |other: &str| is_major_upgrade(engine.name(), version, other);
     let newer = |other: &&&str| is_minor_upgrade(version, other) || is_major(other);
     let modes = engine.is_clusters().then_some("provisioned");
-    let empty = ["ExportableLogTypes", "SupportedFeatureNames"];
+    let empty = ["SupportedFeatureNames"];
     let no = [
-        "SupportsLogExportsToCloudwatchLogs",
         "SupportsParallelQuery",
         "SupportsBabelfish",
         "SupportsLimitlessDatabase",
@@ -97,6 +96,14 @@ fn version_element(
         .field("Engine", engine.name())
         .field("MajorEngineVersion", major(engine, version))
         .field("EngineVersion", version)
+        .field("SupportsLogExportsToCloudwatchLogs", true)
+        .with(Element::texts(
+            "ExportableLogTypes",
+            "member",
+            crate::api::recorded::logs_of(engine.name())
+                .iter()
+                .filter(|name| crate::monitored::is_exportable(name)),
+        ))
         .field("SupportsGlobalDatabases", engine.is_clusters())
         .field(
             "DBParameterGroupFamily",

@@ -123,7 +123,7 @@ pub static OTHERS: [Table; 14] = [
         ('I', "AddSourceIdentifierToSubscription"), ('I', "RemoveSourceIdentifierFromSubscription"),
     ], &[&[
         acted("SubscriptionName", "*"), acted("Tags", "C"), acted(PAGE, "L"),
-        recorded("Enabled EventCategories SnsTopicArn SourceType", "CM"), recorded("SourceIds", "C"), recorded("SourceIdentifier", "I"),
+        acted("Enabled EventCategories SnsTopicArn SourceType", "CM"), acted("SourceIds", "C"), acted("SourceIdentifier", "I"),
     ]]),
     Table::new("tags, logs, events, maintenance and the offer", &[
         ('T', "AddTagsToResource"), ('U', "RemoveTagsFromResource"), ('t', "ListTagsForResource"), ('F', "DescribeDBLogFiles"),

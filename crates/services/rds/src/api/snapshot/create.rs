@@ -67,5 +67,6 @@ pub(crate) async fn intent(
     let (event_id, event) =
         instance_snapshot_event(now, &owner, &id, message, EventCategory::Creation);
     let txn = Txn::new().insert(&id, &snapshot).put(&event_id, &event);
+    let txn = crate::events::with_backup_event(txn, now, &owner, &snapshot);
     Ok((id, snapshot, txn))
 }

@@ -7,7 +7,7 @@ use crate::api::tables::request::Units;
 use crate::model::{Billing, Throughput};
 
 /// What an account may provision for one table or index, as AWS's default quota; `DescribeLimits` tells it.
-pub(in crate::api::tables) const TABLE_UNITS_MAX: i64 = 40_000;
+pub(crate) const TABLE_UNITS_MAX: i64 = 40_000;
 /// The largest number that AWS takes for units at all.
 const UNITS_MAX: i64 = 1_000_000_000_000;
 /// What a table on demand can take at once.

@@ -84,6 +84,11 @@ fn settings(cluster: &Cluster, member: &ClusterMember) -> Settings {
         security_groups: of_cluster.security_groups.clone(),
         recorded: Recorded {
             key: of_cluster.recorded.key.clone(),
+            performance_insights: member
+                .recorded
+                .performance_insights
+                .clone()
+                .or_else(|| of_cluster.recorded.performance_insights.clone()),
             others,
             ..member.recorded.clone()
         },

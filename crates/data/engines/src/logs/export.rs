@@ -1,0 +1,122 @@
+//! Reads a log from where the last read ended, and counts the text that was trimmed meanwhile.
+
+use serde::{Deserialize, Serialize};
+
+use super::{EngineLog, LogFolder, OpenLog};
+use crate::EngineError;
+
+const LINES_MAX: usize = 10_000;
+
+/// The next part of a log.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Excerpt {
+    /// Whole lines, unless one exceeds a mebibyte.
+    pub text: String,
+    /// The log's identity, and the position after the text.
+    pub end: (u64, u64),
+    /// Bytes before the text that are gone unread; entries, for a log that is no file.
+    pub dropped: u64,
+}
+
+impl EngineLog {
+    /// Splits its text into entries. A statement of several lines stays in one.
+    pub fn entries(self, text: &str) -> Vec<String> {
+        let mut entries: Vec<String> = Vec::new();
+        for line in text.lines() {
+            let goes_on = |last: &&mut String| match self {
+                EngineLog::Postgres => line.starts_with('\t'),
+                EngineLog::SlowQuery if line.starts_with("# User@Host:") => {
+                    last.starts_with("# Time:") && !last.contains('\n')
+                }
+                EngineLog::SlowQuery => !line.starts_with("# Time:"),
+                _ => false,
+            };
+            match entries.last_mut().filter(goes_on) {
+                Some(last) => last.extend(["\n", line]),
+                None => entries.push(line.to_owned()),
+            }
+        }
+        entries
+    }
+}
+
+impl LogFolder {
+    /// The text after an earlier excerpt's `end`.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub async fn excerpt(self, log: EngineLog, after: (u64, u64)) -> Result<Excerpt, EngineError> {
+        let read = move || {
+            self.open(log)?.map_or(
+                Ok(Excerpt {
+                    end: after,
+                    ..Excerpt::default()
+                }),
+                |log| log.excerpt(after),
+            )
+        };
+        tokio::task::spawn_blocking(read)
+            .await
+            .expect("reading a log does not panic")
+    }
+}
+
+impl OpenLog {
+    fn excerpt(&self, after: (u64, u64)) -> Result<Excerpt, EngineError> {
+        let size = self.stretches().last().map_or(0, |part| part.to);
+        let known = Some(after.1).filter(|at| after.0 == self.identity() && *at <= size);
+        let at = known.unwrap_or(0);
+        let Some(part) = self.stretches().iter().find(|part| part.to > at) else {
+            return Ok(Excerpt {
+                end: after,
+                ..Excerpt::default()
+            });
+        };
+        let mut portion = self.read(part, at, Some(LINES_MAX))?;
+        if portion.end == size && !portion.text.ends_with('\n') {
+            // The engine is in the middle of a line.
+            let whole = portion.text.matches('\n').count();
+            if whole == 0 {
+                return Ok(Excerpt {
+                    end: after,
+                    ..Excerpt::default()
+                });
+            }
+            portion = self.read(part, at, Some(whole))?;
+        }
+        Ok(Excerpt {
+            text: portion.text,
+            end: (self.identity(), portion.end),
+            dropped: known.map_or(0, |at| part.from.saturating_sub(at)),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    #[test]
+    fn every_byte_is_read_once_or_counted_as_dropped() {
+        let mut file = tempfile::tempfile().unwrap();
+        let other = file.try_clone().unwrap();
+        let read = |after| {
+            OpenLog::new(other.try_clone().unwrap(), None)
+                .unwrap()
+                .excerpt(after)
+                .unwrap()
+        };
+        file.write_all(b"one\ntw").unwrap();
+        let first = read((0, 0));
+        assert_eq!(first.text, "one\n");
+        assert_eq!(read(first.end).end, first.end);
+        file.write_all(("o".repeat(99) + "\n").repeat(2_000).as_bytes())
+            .unwrap();
+        super::super::bound::cut(&file, 128 << 10).unwrap();
+        let rest = read(first.end);
+        assert!(rest.dropped > 100_000);
+        assert_eq!(rest.dropped + rest.text.len() as u64, 200_002);
+    }
+}

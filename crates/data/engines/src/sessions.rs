@@ -1,0 +1,54 @@
+//! The sessions of a server's users, for Performance Insights.
+
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+
+use crate::EngineError;
+
+/// A session that runs a statement, or has a transaction open.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the others are as in the engines' views")]
+pub struct UserSession {
+    pub id: u64,
+    pub user: String,
+    pub host: String,
+    pub database: String,
+    pub application: String,
+    /// PostgreSQL's `backend_type`.
+    pub kind: String,
+    /// With its literals, and perhaps cut short.
+    pub statement: String,
+    pub wait: Wait,
+    /// The age of its statement, or the time since its last one.
+    pub age_s: f64,
+    /// The sessions whose locks it waits for.
+    pub blocked_by: Vec<u64>,
+}
+
+/// The activity of a session at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Wait {
+    /// It runs, or waits for a processor.
+    #[default]
+    Cpu,
+    /// It waits for its client's next statement.
+    Idle,
+    /// Its commit waits for the standby's acknowledgement.
+    Standby,
+    /// A backup holds it up.
+    Backup,
+    /// Its commit waits for the log to be durable. With the engine's name for that.
+    LogSync(String),
+    /// The engine's own name, as `TYPE:EVENT`.
+    Other(String),
+}
+
+/// A connection of the administrator that is used for nothing else.
+#[async_trait]
+pub trait SessionMonitor: Send + Sync {
+    /// The sessions at this moment. Finding their blockers takes the engine's lock tables, so samples go without.
+    async fn sessions(&self, with_blockers: bool) -> Result<Vec<UserSession>, EngineError>;
+
+    /// Ends a user's session. False if there is none with this id.
+    async fn end(&self, id: u64) -> Result<bool, EngineError>;
+}

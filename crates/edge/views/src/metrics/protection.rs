@@ -1,0 +1,174 @@
+//! Events for a lasting loss of protection, and for its end. Tables have no events, and get metrics for alarms instead.
+//!
+//! Every gateway polls. An event is written with a record of the loss, so it comes once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_base::UnixMillis;
+use quorate_control::{Catalog, CatalogError, Record, Txn, View};
+use quorate_dynamodb::model::PartitionRecord;
+use quorate_elasticache::model::Cache;
+use quorate_metrics::{Recorder, Subject, Summary};
+use quorate_rds::events::{ResourceOwner, cluster_event, instance_event};
+use quorate_rds::model::EventCategory;
+use serde::{Deserialize, Serialize};
+
+use crate::metrics::backups::{Backups, backups};
+use crate::metrics::resources::Resource;
+use crate::status::RegionStatus;
+
+const OVERDUE_MINUTES: u64 = 60;
+
+/// A loss that has had its event. Id in the catalog: `KIND/RESOURCE/copies` or `KIND/RESOURCE/backup`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Reported {}
+
+impl Record for Reported {
+    const TABLE: &'static str = "region/lost-protection";
+    const VERSION: u32 = 1;
+}
+
+pub(super) struct ProtectionWatch {
+    pub(super) catalog: Catalog,
+    pub(super) owner: ResourceOwner,
+    pub(super) recorder: Recorder,
+    /// The losses of the last poll. One that a single poll sees is a restart.
+    pub(super) seen: BTreeSet<String>,
+}
+
+impl ProtectionWatch {
+    pub(super) async fn poll(&mut self, status: &RegionStatus) -> Result<(), CatalogError> {
+        let view = self.catalog.view();
+        let now = UnixMillis::now();
+        let backups = backups(view, now)?;
+        self.record_tables(view, status, &backups)?;
+        let before = std::mem::take(&mut self.seen);
+        let mut reported = BTreeMap::from_iter(
+            view.list::<Reported>()?
+                .into_iter()
+                .map(|it| (it.id.clone(), it)),
+        );
+        for resource in Resource::all(status, view)?
+            .iter()
+            .filter(|it| !it.is_at_rest())
+        {
+            let (ready, all) = (resource.copies_ready(), resource.copies());
+            let mut checks = vec![(
+                "copies",
+                ready < all,
+                format!("{ready} of {all} copies are in sync"),
+                ["Redundancy is reduced", "Redundancy is restored"],
+            )];
+            if let Some(latest) = backups
+                .get(&(resource.kind, resource.id.clone()))
+                .and_then(|it| it.latest)
+            {
+                let is_overdue =
+                    now.millis_since(latest) / 1_000 > OVERDUE_MINUTES * self.recorder.minute_s();
+                checks.push((
+                    "backup",
+                    is_overdue,
+                    format!("no time after {latest} can be restored"),
+                    ["The backup is overdue", "The backup has caught up"],
+                ));
+            }
+            for (name, is_lost, detail, [begins, ends]) in checks {
+                let id = format!("{}/{}/{name}", resource.kind, resource.id);
+                self.seen.extend(is_lost.then(|| id.clone()));
+                let txn = match reported.remove(&id) {
+                    None if is_lost && before.contains(&id) => self.with_event(
+                        Txn::new().insert(&id, &Reported {}),
+                        resource,
+                        &format!("{begins}: {detail}"),
+                        EventCategory::Failure,
+                    )?,
+                    Some(stored) if !is_lost => self.with_event(
+                        Txn::new().remove(&stored),
+                        resource,
+                        ends,
+                        EventCategory::Recovery,
+                    )?,
+                    _ => continue,
+                };
+                self.commit(txn).await?;
+            }
+        }
+        for gone in reported.values() {
+            self.commit(Txn::new().remove(gone)).await?;
+        }
+        Ok(())
+    }
+
+    /// After a conflict, another gateway has written the same.
+    async fn commit(&self, txn: Txn) -> Result<(), CatalogError> {
+        match self.catalog.commit(txn).await {
+            Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn with_event(
+        &self,
+        txn: Txn,
+        resource: &Resource,
+        message: &str,
+        category: EventCategory,
+    ) -> Result<Txn, CatalogError> {
+        let now = UnixMillis::now();
+        if resource.kind == "cache" {
+            let cache = self.catalog.view().read::<Cache>(&resource.id)?;
+            return Ok(cache.iter().fold(txn, |txn, it| {
+                quorate_elasticache::events::tell(txn, now, &it.id, &it.record, message)
+            }));
+        }
+        let event_of = if resource.kind == "db-cluster" {
+            cluster_event
+        } else {
+            instance_event
+        };
+        let (id, event) = event_of(now, &self.owner, &resource.id, message, category);
+        Ok(txn.put(&id, &event))
+    }
+
+    fn record_tables(
+        &self,
+        view: &View,
+        status: &RegionStatus,
+        backups: &Backups,
+    ) -> Result<(), CatalogError> {
+        let set = |name, unit, value: u64| {
+            self.recorder.set(
+                Subject::new("Quorate/DynamoDB").metric(name),
+                unit,
+                self.recorder.period().0,
+                Summary::of(value as f64, 1.0),
+            );
+        };
+        let partitions = view.table::<PartitionRecord>()?;
+        let alive =
+            BTreeSet::from_iter(status.nodes.iter().filter(|it| it.alive).map(|it| &it.node));
+        let lacks_replica = |it: &PartitionRecord| {
+            it.moving.is_some() || it.replicas.iter().any(|node| !alive.contains(node))
+        };
+        if let Some(count) = partitions
+            .iter()
+            .map(|it| u64::from(lacks_replica(&it.record)))
+            .reduce(|a, b| a + b)
+        {
+            set("UnderReplicatedPartitions", "Count", count);
+        }
+        if let Some(oldest) = backups
+            .iter()
+            .filter(|((kind, _), _)| *kind == "table")
+            .filter_map(|(_, it)| it.latest)
+            .min()
+        {
+            set(
+                "BackupLag",
+                "Seconds",
+                UnixMillis::now().millis_since(oldest) / 1_000,
+            );
+        }
+        Ok(())
+    }
+}

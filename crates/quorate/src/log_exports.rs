@@ -1,0 +1,145 @@
+//! The logs of databases and caches, wired to their delivery: nodes read them, and one gateway polls the nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::NodeId;
+use quorate_cloudwatch::History;
+use quorate_control::{CatalogError, NodeRecord, View};
+use quorate_delivery::{LogEntries, LogExport, LogJobs, LogSource, LogTarget};
+use quorate_elasticache::agent::{CacheLog, CacheLogs};
+use quorate_elasticache::model::LogDestination;
+use quorate_engines::logs::{EngineLog, Excerpt, LogFolder};
+use quorate_installation::reach::GatewayRegion;
+use quorate_rds::agent::AgentHost;
+use quorate_rds::monitored::Monitored;
+use quorate_region::transport::Router;
+use quorate_sdk::{Client, run_jobs};
+use serde::{Deserialize, Serialize};
+
+const METHOD: &str = "logs.export";
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Log {
+    Database {
+        server: String,
+        is_aurora: bool,
+        kind: EngineLog,
+    },
+    Cache(CacheLog),
+}
+
+pub(crate) fn route(databases: Arc<AgentHost>, caches: CacheLogs, router: &mut Router) {
+    let caches = Arc::new(caches);
+    router.on(METHOD, move |_, (log, after)| {
+        let databases = databases.clone();
+        let caches = caches.clone();
+        async move {
+            match log {
+                Log::Cache(log) => caches.read(log, after).await,
+                Log::Database {
+                    server,
+                    is_aurora,
+                    kind,
+                } => {
+                    let members = if is_aurora {
+                        &databases.config.clusters
+                    } else {
+                        &databases.config.folder
+                    };
+                    LogFolder::new(members, &server)
+                        .ok_or("no member has this name")?
+                        .excerpt(kind, after)
+                        .await
+                        .map_err(|error| error.to_string())
+                }
+            }
+        }
+    });
+}
+
+pub(crate) fn start(regions: &[(GatewayRegion, Arc<History>)], clients: &[Client]) {
+    for ((region, history), client) in regions.iter().zip(clients) {
+        let jobs = LogJobs {
+            catalog: region.remote.catalog(),
+            client: client.clone(),
+            source: NodeLogs(region.clone()),
+            recorder: history.recorder.clone(),
+        };
+        tokio::spawn(run_jobs(region.remote.catalog(), Arc::new(jobs)));
+    }
+}
+
+struct NodeLogs(GatewayRegion);
+
+impl LogSource for NodeLogs {
+    type Log = (NodeId, Log);
+
+    fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError> {
+        let mut all = Vec::new();
+        for instance in Monitored::all(view)? {
+            for &(name, kind) in &instance.logs {
+                // A former primary's last lines tell why it failed.
+                let nodes = instance
+                    .node
+                    .iter()
+                    .map(|node| (node, ""))
+                    .chain(instance.standbys.iter().map(|node| (node, ".standby")));
+                all.extend(nodes.map(|(node, suffix)| LogExport {
+                    id: format!("{node}/{}/{name}", instance.server),
+                    log: (
+                        node.clone(),
+                        Log::Database {
+                            server: instance.server.clone(),
+                            is_aurora: instance.is_aurora,
+                            kind,
+                        },
+                    ),
+                    target: LogTarget::Stream(
+                        instance.log_group(name),
+                        format!("{}{suffix}", instance.name),
+                    ),
+                }));
+            }
+        }
+        for (log, node, destination) in CacheLog::all(view)? {
+            let target = match destination {
+                LogDestination::CloudWatchLogs(group) => LogTarget::Stream(group, log.stream()),
+                LogDestination::KinesisFirehose(stream) => LogTarget::Firehose(stream),
+            };
+            all.push(LogExport {
+                id: format!("{node}/{}", log.id()),
+                log: (node, Log::Cache(log)),
+                target,
+            });
+        }
+        Ok(all)
+    }
+
+    async fn read(&self, (node, log): &Self::Log, after: (u64, u64)) -> Result<LogEntries, String> {
+        let known = self
+            .0
+            .remote
+            .catalog()
+            .view()
+            .read::<NodeRecord>(node.as_str())
+            .map_err(|error| error.to_string())?;
+        let address = known.ok_or("its node is not registered")?.record.address;
+        let Excerpt { text, end, dropped } = self
+            .0
+            .caller
+            .call(node, address, METHOD, &(log, after), TIMEOUT)
+            .await
+            .map_err(|error| error.to_string())?;
+        let kind = match log {
+            Log::Database { kind, .. } => *kind,
+            Log::Cache(_) => EngineLog::Cache,
+        };
+        Ok(LogEntries {
+            entries: kind.entries(&text),
+            end,
+            dropped,
+        })
+    }
+}

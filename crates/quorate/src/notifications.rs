@@ -1,0 +1,139 @@
+//! The events of RDS and ElastiCache, wired to their delivery.
+
+use std::sync::Arc;
+
+use quorate_base::{Revision, UnixMillis};
+use quorate_control::{CatalogError, Dated, Stored, View, key_of};
+use quorate_delivery::{Message, Published, Publisher, Subscription};
+use quorate_elasticache::model::{Cache, Event as CacheEvent, EventSource};
+use quorate_rds::model::{Event, EventSubscription};
+
+use crate::topics::Topics;
+
+/// The ids of subscriptions begin with these.
+const OF_RDS: &str = "rds:";
+const OF_CACHE: &str = "cache:";
+
+pub(crate) struct Events(pub(crate) Arc<Topics>);
+
+/// The messages of the first transaction that has wanted events.
+fn first<E: Dated>(
+    view: &View,
+    is_wanted: impl Fn(&Stored<E>) -> bool,
+    message: impl Fn(&E) -> Result<Message, CatalogError>,
+) -> Result<Option<Published>, CatalogError> {
+    let events = view.table::<E>()?;
+    let wanted = || events.iter().filter(|it| is_wanted(it));
+    let Some(revision) = wanted().map(|it| it.revision).min() else {
+        return Ok(None);
+    };
+    Ok(Some((
+        revision,
+        wanted()
+            .filter(|it| it.revision == revision)
+            .map(|it| message(&it.record))
+            .collect::<Result<_, _>>()?,
+    )))
+}
+
+impl Publisher for Events {
+    fn inputs(&self) -> Vec<String> {
+        vec![
+            key_of::<Event>(""),
+            key_of::<EventSubscription>(""),
+            key_of::<CacheEvent>(""),
+            key_of::<Cache>(""),
+        ]
+    }
+
+    fn subscriptions(&self, view: &View) -> Result<Vec<Subscription>, CatalogError> {
+        let of_rds = view
+            .select(|it: &EventSubscription| it.is_enabled)?
+            .into_iter()
+            .map(|it| Subscription {
+                id: format!("{OF_RDS}{}", it.id),
+                topic: it.record.topic,
+                since: it.record.created_at,
+            });
+        let caches = view.table::<Cache>()?;
+        let of_caches = caches.iter().filter_map(|it| {
+            Some(Subscription {
+                topic: it.record.settings.active_topic()?.to_owned(),
+                id: format!("{OF_CACHE}{}", it.id),
+                since: it.record.created_at,
+            })
+        });
+        Ok(of_rds.chain(of_caches).collect())
+    }
+
+    fn next(
+        &self,
+        view: &View,
+        id: &str,
+        after: Revision,
+        since: UnixMillis,
+    ) -> Result<Option<Published>, CatalogError> {
+        if let Some(name) = id.strip_prefix(OF_CACHE) {
+            let is_active = view
+                .table::<Cache>()?
+                .get(name)
+                .is_none_or(|it| it.record.settings.active_topic().is_some());
+            let is_wanted = |it: &Stored<CacheEvent>| {
+                is_active
+                    && it.revision > after
+                    && it.record.at >= since
+                    && it.record.source_id == name
+                    && matches!(
+                        it.record.source,
+                        EventSource::CacheCluster | EventSource::ReplicationGroup
+                    )
+            };
+            return first(view, is_wanted, |event| {
+                Ok(Message {
+                    body: event.notification().to_string(),
+                    ..Message::default()
+                })
+            });
+        }
+        let Some(subscription) = view.read::<EventSubscription>(id.trim_start_matches(OF_RDS))?
+        else {
+            return Ok(None);
+        };
+        // Read before the search, so that the cursor passes no event that comes in between.
+        let last = view
+            .table::<Event>()?
+            .iter()
+            .map(|it| it.revision)
+            .max()
+            .filter(|last| *last > after);
+        let message = |event: &Event| {
+            Ok(Message {
+                subject: Some(String::from("RDS Notification Message")),
+                body: event.notification(view)?.to_string(),
+                attributes: vec![
+                    ("EventID", event.aws_id()),
+                    ("Resource", event.source_arn.clone()),
+                ],
+            })
+        };
+        let found = first(
+            view,
+            |it: &Stored<Event>| {
+                it.revision > after
+                    && it.record.at >= since
+                    && subscription.record.covers(&it.record)
+            },
+            message,
+        )?;
+        // The cursor passes unwanted events too, or a wider filter would publish them later.
+        Ok(found.or(last.map(|last| (last, Vec::new()))))
+    }
+
+    fn reaches(&self, topic: &str) -> bool {
+        self.0.reaches(topic)
+    }
+
+    async fn publish(&self, topic: &str, message: &Message) -> Result<(), String> {
+        self.0.publish(topic, message).await
+    }
+}

@@ -1,0 +1,302 @@
+//! Copies logs to the forwarded CloudWatch Logs or Firehose. Must not know whose logs they are.
+//!
+//! The engines' own bounded logs are the queue, so a slow receiver holds up nobody. Text that is trimmed before its delivery is counted.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use quorate_base::UnixMillis;
+use quorate_control::{Catalog, CatalogError, Record, Txn, View};
+use quorate_metrics::{Recorder, Subject};
+use quorate_sdk::{ApiError, Client, Jobs};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::feed::backoff;
+use crate::model::METRICS;
+
+const POLL_EVERY: Duration = Duration::from_secs(2);
+/// Within the limits of both receivers.
+const BATCH_ENTRIES_MAX: usize = 500;
+const BATCH_BYTES_MAX: usize = 1_000_000;
+const ENTRY_BYTES_MAX: usize = 250_000;
+
+/// The receiver of a log.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LogTarget {
+    /// A group of CloudWatch Logs, and a stream in it.
+    Stream(String, String),
+    /// A delivery stream.
+    Firehose(String),
+}
+
+/// One log that is exported.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogExport<L> {
+    /// Of its cursor.
+    pub id: String,
+    /// For its source.
+    pub log: L,
+    /// Its receiver.
+    pub target: LogTarget,
+}
+
+/// The next entries of a log.
+pub struct LogEntries {
+    /// Each may have several lines.
+    pub entries: Vec<String>,
+    /// The position after them. The first read is after `(0, 0)`.
+    pub end: (u64, u64),
+    /// The amount before them that is gone unread.
+    pub dropped: u64,
+}
+
+/// The services' logs.
+pub trait LogSource: Send + Sync + 'static {
+    /// Names a log.
+    type Log: Ord + Clone + Send + Sync;
+
+    /// All that are exported.
+    fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError>;
+
+    /// An error is a sentence.
+    fn read(
+        &self,
+        log: &Self::Log,
+        after: (u64, u64),
+    ) -> impl Future<Output = Result<LogEntries, String>> + Send;
+}
+
+/// Id in the catalog: the export's.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Cursor {
+    after: (u64, u64),
+}
+
+impl Record for Cursor {
+    const TABLE: &'static str = "delivery/log-cursor";
+    const VERSION: u32 = 1;
+}
+
+/// One region's exports, as jobs.
+#[allow(missing_docs, reason = "the fields have their types' names")]
+pub struct LogJobs<S> {
+    pub catalog: Catalog,
+    pub client: Client,
+    pub source: S,
+    pub recorder: Recorder,
+}
+
+/// One job.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LogJob<L> {
+    Export(LogExport<L>),
+    /// The removal of a cursor whose export is gone.
+    Forget(String),
+}
+
+impl<S: LogSource> Jobs for LogJobs<S> {
+    const NAME: &'static str = "log-exports";
+    type Key = LogJob<S::Log>;
+
+    fn wanted(&self, view: &View) -> Result<BTreeSet<Self::Key>, CatalogError> {
+        let [has_logs, has_firehose] =
+            ["logs", "firehose"].map(|service| self.client.endpoints.forwards(service));
+        if !has_logs && !has_firehose {
+            return Ok(BTreeSet::new());
+        }
+        let exports = self.source.exports(view)?;
+        let ids = BTreeSet::from_iter(exports.iter().map(|it| &it.id));
+        let mut all = BTreeSet::from_iter(
+            view.table::<Cursor>()?
+                .iter()
+                .filter(|it| !ids.contains(&it.id))
+                .map(|it| LogJob::Forget(it.id.clone())),
+        );
+        all.extend(
+            exports
+                .into_iter()
+                .filter(|it| {
+                    if matches!(it.target, LogTarget::Stream(..)) {
+                        has_logs
+                    } else {
+                        has_firehose
+                    }
+                })
+                .map(LogJob::Export),
+        );
+        Ok(all)
+    }
+
+    async fn run(&self, job: &Self::Key) -> Result<(), CatalogError> {
+        let export = match job {
+            LogJob::Export(export) => export,
+            LogJob::Forget(id) => {
+                return self
+                    .catalog
+                    .commit(Txn::new().discard::<Cursor>(id))
+                    .await
+                    .map(drop);
+            }
+        };
+        let mut after = self
+            .catalog
+            .read::<Cursor>(&export.id)
+            .await?
+            .map_or((0, 0), |it| it.record.after);
+        loop {
+            match self.source.read(&export.log, after).await {
+                Ok(read) if read.end != after => {
+                    let batches = batches(&read.entries);
+                    for batch in &batches {
+                        self.deliver(&export.target, batch).await;
+                    }
+                    if read.dropped > 0 {
+                        tracing::warn!(to = ?export.target, dropped = read.dropped, "a log was trimmed before its delivery");
+                    }
+                    self.count(&export.target, "Dropped", read.dropped as f64);
+                    after = read.end;
+                    self.catalog
+                        .commit(Txn::new().put(&export.id, &Cursor { after }))
+                        .await?;
+                    // Much more may be waiting.
+                    if read.entries.iter().map(String::len).sum::<usize>() > ENTRY_BYTES_MAX {
+                        continue;
+                    }
+                }
+                Ok(_) => {}
+                Err(why) => tracing::debug!(log = export.id, why, "a log cannot be read now"),
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+}
+
+/// A long entry becomes several.
+fn batches(entries: &[String]) -> Vec<Vec<&str>> {
+    let mut batches: Vec<Vec<&str>> = Vec::new();
+    let mut bytes = 0;
+    for mut rest in entries.iter().map(String::as_str) {
+        while !rest.is_empty() {
+            let cut = (1..=rest.len().min(ENTRY_BYTES_MAX))
+                .rfind(|at| rest.is_char_boundary(*at))
+                .expect("a character has four bytes at most");
+            bytes += cut;
+            match batches
+                .last_mut()
+                .filter(|last| last.len() < BATCH_ENTRIES_MAX && bytes <= BATCH_BYTES_MAX)
+            {
+                Some(last) => last.push(&rest[..cut]),
+                None => {
+                    batches.push(vec![&rest[..cut]]);
+                    bytes = cut;
+                }
+            }
+            rest = &rest[cut..];
+        }
+    }
+    batches
+}
+
+impl<S: LogSource> LogJobs<S> {
+    fn count(&self, target: &LogTarget, metric: &str, value: f64) {
+        let (LogTarget::Stream(name, _) | LogTarget::Firehose(name)) = target;
+        self.recorder.sample(
+            &[Subject::new(METRICS).with("Destination", name)],
+            self.recorder.period().0,
+            &[(metric, "Count", Some(value))],
+        );
+    }
+
+    async fn deliver(&self, target: &LogTarget, batch: &[&str]) {
+        for failures in 1.. {
+            let sent = match target {
+                LogTarget::Stream(group, stream) => self
+                    .put_events(group, stream, batch)
+                    .await
+                    .map_err(|error| error.to_string()),
+                LogTarget::Firehose(stream) => self.put_records(stream, batch).await,
+            };
+            self.count(target, "FailedAttempts", sent.is_err().into());
+            let Err(why) = sent else { return };
+            if failures == 1 {
+                tracing::warn!(to = ?target, why, "a log waits for its receiver");
+            }
+            sleep(backoff(failures)).await;
+        }
+    }
+
+    async fn put_events(&self, group: &str, stream: &str, batch: &[&str]) -> Result<(), ApiError> {
+        let named = json!({ "logGroupName": group, "logStreamName": stream });
+        let now = UnixMillis::now().0;
+        let mut input = named.clone();
+        input["logEvents"] = batch
+            .iter()
+            .map(|entry| json!({ "timestamp": now, "message": entry }))
+            .collect();
+        match self.client.call("logs", "PutLogEvents", &input).await {
+            Err(error) if error.is_not_found() => {}
+            outcome => return outcome.map(drop),
+        }
+        for (operation, input) in [
+            ("CreateLogGroup", json!({ "logGroupName": group })),
+            ("CreateLogStream", named),
+        ] {
+            match self.client.call("logs", operation, &input).await {
+                Err(error) if error.code != "ResourceAlreadyExistsException" => return Err(error),
+                _ => {}
+            }
+        }
+        self.client
+            .call("logs", "PutLogEvents", &input)
+            .await
+            .map(drop)
+    }
+
+    async fn put_records(&self, stream: &str, batch: &[&str]) -> Result<(), String> {
+        let records = Value::from_iter(
+            batch
+                .iter()
+                .map(|entry| json!({ "Data": BASE64_STANDARD.encode(format!("{entry}\n")) })),
+        );
+        let answer = self
+            .client
+            .call(
+                "firehose",
+                "PutRecordBatch",
+                &json!({ "DeliveryStreamName": stream, "Records": records }),
+            )
+            .await
+            .map_err(|error| error.to_string())?;
+        match answer["FailedPutCount"].as_u64() {
+            Some(failed @ 1..) => Err(format!("Firehose refused {failed} records.")),
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_keep_all_text_within_the_receivers_limits() {
+        let entries = [
+            vec!["한".repeat(700_000), String::new()],
+            vec![String::from("short"); 1_200],
+        ]
+        .concat();
+        let batches = batches(&entries);
+        assert_eq!(batches.concat().concat(), entries.concat());
+        for batch in batches {
+            assert!(batch.len() <= BATCH_ENTRIES_MAX && batch.concat().len() <= BATCH_BYTES_MAX);
+            assert!(
+                batch
+                    .iter()
+                    .all(|entry| (1..=ENTRY_BYTES_MAX).contains(&entry.len()))
+            );
+        }
+    }
+}

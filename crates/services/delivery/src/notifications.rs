@@ -1,0 +1,283 @@
+//! Publishes the events of the catalog to topics. Must not know what an event means.
+//!
+//! Invariant: a cursor passes an event only after its delivery. There is no lease, whose expiry would delay the news of a lost zone:
+//! a gateway claims one message at a time, and another takes a claim that does not move.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::{Revision, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Record, Stored, Txn, View, key_of};
+use quorate_metrics::{Recorder, Subject};
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::feed::backoff;
+use crate::model::METRICS;
+
+const CLAIM_TTL: Duration = Duration::from_secs(3);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A new cursor reaches back so far, because its subscription may have been made by a gateway that has died since.
+const LOOK_BACK_MS: u64 = 30_000;
+
+/// An active subscription.
+pub struct Subscription {
+    /// Unique in the region.
+    pub id: String,
+    /// An SNS topic's ARN.
+    pub topic: String,
+    /// Earlier events are not published.
+    pub since: UnixMillis,
+}
+
+/// The arguments of SNS's `Publish`.
+#[derive(Default)]
+#[allow(missing_docs, reason = "they are AWS's parameters")]
+pub struct Message {
+    pub subject: Option<String>,
+    pub body: String,
+    pub attributes: Vec<(&'static str, String)>,
+}
+
+/// The events of one transaction: its revision, and their messages for one subscription.
+pub type Published = (Revision, Vec<Message>);
+
+/// The services' events, and the way to topics.
+pub trait Publisher: Send + Sync + 'static {
+    /// The keys whose changes matter.
+    fn inputs(&self) -> Vec<String>;
+
+    /// The active subscriptions.
+    fn subscriptions(&self, view: &View) -> Result<Vec<Subscription>, CatalogError>;
+
+    /// The first events after a revision and since a time. The subscription may have ended.
+    fn next(
+        &self,
+        view: &View,
+        id: &str,
+        after: Revision,
+        since: UnixMillis,
+    ) -> Result<Option<Published>, CatalogError>;
+
+    /// Whether this gateway has a receiver for a topic.
+    fn reaches(&self, topic: &str) -> bool;
+
+    /// An error is a sentence.
+    fn publish(
+        &self,
+        topic: &str,
+        message: &Message,
+    ) -> impl Future<Output = Result<(), String>> + Send;
+}
+
+/// Id in the catalog: the subscription's.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Cursor {
+    /// Kept here for the event that tells of a resource's deletion.
+    topic: String,
+    since: UnixMillis,
+    after: Revision,
+    claimed_by: Option<String>,
+}
+
+impl Record for Cursor {
+    const TABLE: &'static str = "delivery/event-cursor";
+    const VERSION: u32 = 1;
+}
+
+struct Sender<P> {
+    catalog: Catalog,
+    publisher: P,
+    recorder: Recorder,
+    name: String,
+}
+
+/// Publishes until the future is dropped. Each subscription has a task, so that a slow receiver delays no other.
+pub async fn publish_events(catalog: Catalog, publisher: impl Publisher, recorder: Recorder) {
+    let sender = Arc::new(Sender {
+        catalog,
+        publisher,
+        recorder,
+        name: quorate_sdk::new_uuid(),
+    });
+    let mut changes = sender.catalog.view().watch(&sender.inputs());
+    let mut tasks = BTreeMap::new();
+    loop {
+        match sender.topics() {
+            Ok(topics) => {
+                tasks.retain(|id, _| topics.contains_key(id));
+                for id in topics.into_keys() {
+                    tasks
+                        .entry(id.clone())
+                        .or_insert_with(|| JoinSet::from_iter([sender.clone().follow(id)]));
+                }
+            }
+            Err(error) => tracing::error!(%error, "event subscriptions cannot be read"),
+        }
+        changes.changed().await.expect("the sender keeps the view");
+    }
+}
+
+impl<P: Publisher> Sender<P> {
+    fn inputs(&self) -> Vec<String> {
+        [self.publisher.inputs(), vec![key_of::<Cursor>("")]].concat()
+    }
+
+    /// By the ids of subscriptions, and of the cursors that outlive theirs.
+    fn topics(&self) -> Result<BTreeMap<String, String>, CatalogError> {
+        let view = self.catalog.view();
+        let mut topics = BTreeMap::from_iter(
+            view.list::<Cursor>()?
+                .into_iter()
+                .map(|it| (it.id, it.record.topic)),
+        );
+        topics.extend(
+            self.publisher
+                .subscriptions(view)?
+                .into_iter()
+                .map(|it| (it.id, it.topic)),
+        );
+        topics.retain(|_, topic| self.publisher.reaches(topic));
+        Ok(topics)
+    }
+
+    async fn follow(self: Arc<Self>, id: String) {
+        let mut changes = self.catalog.view().watch(&self.inputs());
+        let mut failures = 0;
+        loop {
+            match self.step(&id, &mut failures).await {
+                Ok(true) => {}
+                Ok(false) => changes.changed().await.expect("the sender keeps the view"),
+                Err(error) => {
+                    tracing::debug!(subscription = id, %error, "a cursor was not written");
+                    sleep(backoff(1)).await;
+                }
+            }
+        }
+    }
+
+    /// False if nothing is due.
+    async fn step(&self, id: &str, failures: &mut u64) -> Result<bool, CatalogError> {
+        let view = self.catalog.view();
+        let wanted = self
+            .publisher
+            .subscriptions(view)?
+            .into_iter()
+            .find(|it| it.id == id);
+        let Some(stored) = view.read::<Cursor>(id)? else {
+            let Some(wanted) = wanted else {
+                return Ok(false);
+            };
+            let since = wanted
+                .since
+                .max(UnixMillis(UnixMillis::now().0 - LOOK_BACK_MS));
+            return self
+                .catalog
+                .commit(Txn::new().insert(
+                    id,
+                    &Cursor {
+                        topic: wanted.topic,
+                        since,
+                        after: Revision::default(),
+                        claimed_by: None,
+                    },
+                ))
+                .await
+                .map(|_| true);
+        };
+        let cursor = &stored.record;
+        let txn = match (
+            wanted,
+            self.publisher.next(view, id, cursor.after, cursor.since)?,
+        ) {
+            (Some(wanted), _) if wanted.topic != cursor.topic => Txn::new().replace(
+                &stored,
+                &Cursor {
+                    topic: wanted.topic,
+                    ..cursor.clone()
+                },
+            ),
+            (_, Some((after, messages))) if messages.is_empty() => Txn::new().replace(
+                &stored,
+                &Cursor {
+                    after,
+                    ..cursor.clone()
+                },
+            ),
+            (_, Some(published)) => {
+                return self
+                    .deliver(&stored, published, failures)
+                    .await
+                    .map(|()| true);
+            }
+            (None, None) => Txn::new().remove(&stored),
+            (Some(_), None) => return Ok(false),
+        };
+        self.catalog.commit(txn).await.map(|_| true)
+    }
+
+    async fn deliver(
+        &self,
+        stored: &Stored<Cursor>,
+        (revision, messages): Published,
+        failures: &mut u64,
+    ) -> Result<(), CatalogError> {
+        let view = self.catalog.view();
+        let cursor = &stored.record;
+        if cursor.claimed_by.as_ref() != Some(&self.name) {
+            let mut changes = view.watch(&[key_of::<Cursor>(&stored.id)]);
+            let moves = changes
+                .wait_for(|_| view.revision_of::<Cursor>(&stored.id) != Some(stored.revision));
+            if cursor.claimed_by.is_some() && timeout(CLAIM_TTL, moves).await.is_ok() {
+                return Ok(());
+            }
+            self.catalog
+                .commit(Txn::new().replace(
+                    stored,
+                    &Cursor {
+                        claimed_by: Some(self.name.clone()),
+                        ..cursor.clone()
+                    },
+                ))
+                .await?;
+        }
+        for message in &messages {
+            let sent = timeout(
+                ATTEMPT_TIMEOUT,
+                self.publisher.publish(&cursor.topic, message),
+            )
+            .await
+            .unwrap_or_else(|_| Err(String::from("It did not answer in time.")));
+            let topic = Subject::new(METRICS).with(
+                "TopicName",
+                cursor.topic.rsplit(':').next().unwrap_or_default(),
+            );
+            self.recorder.sample(
+                &[topic],
+                self.recorder.period().0,
+                &[("FailedAttempts", "Count", Some(sent.is_err().into()))],
+            );
+            if let Err(why) = sent {
+                if *failures == 0 {
+                    tracing::warn!(
+                        subscription = stored.id,
+                        why,
+                        "events wait for their receiver"
+                    );
+                }
+                *failures += 1;
+                sleep(backoff(*failures)).await;
+                return Ok(());
+            }
+        }
+        *failures = 0;
+        // Also after the claim was taken, or a slow receiver would get this message for ever.
+        let pass = |it: &mut Cursor| {
+            it.claimed_by = None;
+            std::mem::replace(&mut it.after, revision) < revision
+        };
+        self.catalog.update(&stored.id, pass).await.map(drop)
+    }
+}

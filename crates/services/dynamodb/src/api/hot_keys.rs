@@ -1,0 +1,163 @@
+//! A gateway's counts for Contributor Insights, in bounded memory.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::sync::Mutex;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use quorate_control::{CatalogError, View};
+use quorate_dynamo_lang::AttributeValue;
+
+use crate::model::{IndexNumber, KeyRole, Ranking, TableNumber, TableRecord};
+
+/// For each rule. A key with more than 2 / `KEYS_MAX` of the total is never lost.
+const KEYS_MAX: usize = 512;
+
+/// The key of a request, where Contributor Insights is enabled.
+#[derive(Debug)]
+pub(crate) struct Contributor {
+    table: TableNumber,
+    pub(crate) index: IndexNumber,
+    keys: Vec<(Ranking, Vec<String>)>,
+}
+
+impl Contributor {
+    /// A query has no sort key, and counts only for its partition key.
+    pub(crate) fn of<'a>(
+        table: &TableRecord,
+        index: IndexNumber,
+        value: impl Fn(&str) -> Option<&'a AttributeValue>,
+    ) -> Option<Contributor> {
+        let setting = table.insights_of(index)?;
+        let (.., schema) = table.key_spaces().find(|(number, ..)| *number == index)?;
+        let part =
+            |role| {
+                let values = schema.iter().filter(|key| key.role == role).map(|key| {
+                    match value(&key.name)? {
+                        AttributeValue::S(text) => Some(text.clone()),
+                        AttributeValue::N(number) => Some(number.to_string()),
+                        AttributeValue::B(bytes) => Some(BASE64_STANDARD.encode(bytes)),
+                        _ => None,
+                    }
+                });
+                Some(values.collect::<Option<Vec<_>>>()?.join(" | "))
+            };
+        let keys = setting.rankings(schema).filter_map(|ranking| {
+            let roles = [KeyRole::Hash]
+                .into_iter()
+                .chain(ranking.has_sort_key.then_some(KeyRole::Range));
+            Some((ranking, roles.map(&part).collect::<Option<_>>()?))
+        });
+        Some(Contributor {
+            table: table.number,
+            index,
+            keys: keys.collect(),
+        })
+    }
+}
+
+/// One rule's counts, in thousandths: the frequent-items sketch of Misra and Gries, with the median as its decrement.
+#[derive(Debug, Default)]
+pub struct KeyCounts {
+    /// Of all keys, also the evicted ones.
+    pub total: u64,
+    counts: HashMap<Vec<String>, Count>,
+}
+
+#[derive(Debug, Default)]
+struct Count {
+    /// Since the key was last evicted.
+    exact: u64,
+    /// The same, less all decrements.
+    credit: u64,
+}
+
+impl KeyCounts {
+    fn add(&mut self, key: Vec<String>, weight: u64) {
+        self.total += weight;
+        let count = self.counts.entry(key).or_default();
+        count.exact += weight;
+        count.credit += weight;
+        if self.counts.len() > KEYS_MAX {
+            let mut credits = Vec::from_iter(self.counts.values().map(|it| it.credit));
+            let median = *credits.select_nth_unstable(KEYS_MAX / 2).1;
+            self.counts.retain(|_, it| {
+                it.credit = it.credit.saturating_sub(median);
+                it.credit > 0
+            });
+        }
+    }
+
+    /// The keys with the highest counts, in that order.
+    #[must_use]
+    pub fn top(self, limit: usize) -> Vec<(Vec<String>, u64)> {
+        let mut all = Vec::from_iter(
+            self.counts
+                .into_iter()
+                .map(|(key, count)| (key, count.exact)),
+        );
+        all.sort_unstable_by_key(|(_, count)| Reverse(*count));
+        all.truncate(limit);
+        all
+    }
+}
+
+/// The counts of one region since they were last taken.
+#[derive(Debug, Default)]
+pub struct HotKeys(Mutex<HashMap<(TableNumber, IndexNumber, Ranking), KeyCounts>>);
+
+impl HotKeys {
+    pub(crate) fn count(&self, by: Contributor, is_throttled: bool, thousandths: u64) {
+        let mut rules = self.0.lock().expect("no holder panics");
+        for (ranking, key) in by
+            .keys
+            .into_iter()
+            .filter(|(ranking, _)| ranking.is_throttled == is_throttled && thousandths > 0)
+        {
+            rules
+                .entry((by.table, by.index, ranking))
+                .or_default()
+                .add(key, thousandths);
+        }
+    }
+
+    /// Takes the counts, by the names of their rules.
+    ///
+    /// # Errors
+    /// A table's record cannot be read.
+    pub fn take(&self, view: &View) -> Result<Vec<(String, KeyCounts)>, CatalogError> {
+        let mut rules = std::mem::take(&mut *self.0.lock().expect("no holder panics"));
+        let mut named = Vec::new();
+        for table in view.table::<TableRecord>()?.iter() {
+            let own = table.record.contributor_rules(&table.id).into_iter();
+            named.extend(own.filter_map(|rule| {
+                Some((
+                    rule.name,
+                    rules.remove(&(table.record.number, rule.index, rule.ranking))?,
+                ))
+            }));
+        }
+        Ok(named)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_that_becomes_hot_late_is_found_among_many() {
+        let mut counts = KeyCounts::default();
+        for number in 0..100_000 {
+            counts.add(vec![number.to_string()], if number < 400 { 20 } else { 1 });
+            if number >= 50_000 && number % 50 == 0 {
+                counts.add(vec!["hot".into()], 1);
+            }
+            assert!(counts.counts.len() <= KEYS_MAX);
+        }
+        let (key, count) = counts.top(1).remove(0);
+        assert_eq!(key, ["hot"]);
+        assert!((990..=1_000).contains(&count), "{count}");
+    }
+}

@@ -1,0 +1,245 @@
+//! A member's engine log and slow log, in the formats of AWS's log delivery.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use quorate_base::NodeId;
+use quorate_control::{CatalogError, Stored, View};
+use quorate_engines::logs::{EngineLog, Excerpt, LogFolder};
+use quorate_engines::redis::RedisClient;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::host::AgentHost;
+use super::look::member_folder;
+use crate::events::member_name;
+use crate::model::{Cache, LogDestination};
+
+const NODE_ID: &str = "0001";
+/// Entries that are read at each poll. More count as dropped.
+const SLOW_ENTRIES_MAX: &str = "512";
+const CLIENTS_MAX: usize = 256;
+
+/// Id, time, microseconds, words, and the client's address and name.
+type SlowEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
+
+/// One log of one member.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct CacheLog {
+    cache: String,
+    name: String,
+    folder: String,
+    address: Option<SocketAddr>,
+    log_type: String,
+    is_json: bool,
+}
+
+impl CacheLog {
+    /// All that are delivered, with their nodes and destinations.
+    pub fn all(view: &View) -> Result<Vec<(CacheLog, NodeId, LogDestination)>, CatalogError> {
+        let mut all = Vec::new();
+        for Stored { id, record, .. } in view.table::<Cache>()?.iter() {
+            for log in &record.settings.log_delivery {
+                for (&shard, members) in &record.topology.shards {
+                    all.extend(members.members.iter().filter_map(|(&number, member)| {
+                        let own = CacheLog {
+                            cache: id.clone(),
+                            name: member_name(id, record, shard, number),
+                            folder: member_folder(&record.resource_id, shard, number),
+                            address: member.address,
+                            log_type: log.log_type.clone(),
+                            is_json: log.format == "json",
+                        };
+                        Some((own, member.node.clone()?, log.destination.clone()))
+                    }));
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Tells it from all other logs of its node, for ever.
+    pub fn id(&self) -> String {
+        format!("{}/{}", self.folder, self.log_type)
+    }
+
+    /// The name of its stream in CloudWatch Logs.
+    pub fn stream(&self) -> String {
+        format!("elasticache/{}/{NODE_ID}/{}", self.name, self.log_type)
+    }
+
+    fn line(&self, fields: Vec<(&str, Value)>) -> String {
+        let fields = [
+            ("CacheClusterId", json!(self.name)),
+            ("CacheNodeId", json!(NODE_ID)),
+        ]
+        .into_iter()
+        .chain(fields);
+        if self.is_json {
+            return Value::from(Map::from_iter(
+                fields.map(|(name, value)| (name.to_owned(), value)),
+            ))
+            .to_string()
+                + "\n";
+        }
+        Vec::from_iter(fields.map(|(_, value)| {
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned)
+        }))
+        .join(",")
+            + "\n"
+    }
+
+    /// A line is `PID:ROLE DAY MONTH YEAR TIME LEVEL MESSAGE`.
+    fn engine_line(&self, line: &str) -> String {
+        let words = Vec::from_iter(line.splitn(7, ' '));
+        let (level, role, time, message) = match words[..] {
+            [
+                process,
+                _,
+                _,
+                _,
+                _,
+                level @ ("." | "-" | "*" | "#"),
+                message,
+            ] => (
+                level,
+                process.rsplit(':').next().unwrap_or_default(),
+                words[1..5].join(" "),
+                message,
+            ),
+            _ => ("#", "", String::new(), line),
+        };
+        let level = match level {
+            "#" => "WARNING",
+            "*" => "NOTICE",
+            _ => "VERBOSE",
+        };
+        self.line(vec![
+            ("LogLevel", json!(level)),
+            ("Role", json!(role)),
+            ("Time", json!(time)),
+            ("Message", json!(message)),
+        ])
+    }
+
+    /// As at AWS, keys and values stay out of it.
+    fn slow_line(&self, (id, at, micros, words, client, name): SlowEntry) -> String {
+        let command = format!(
+            "{} ({} more arguments)",
+            words
+                .first()
+                .map(|it| it.escape_ascii().to_string())
+                .unwrap_or_default(),
+            words.len().saturating_sub(1)
+        );
+        self.line(vec![
+            ("Id", json!(id)),
+            ("Timestamp", json!(at)),
+            ("Duration (us)", json!(micros)),
+            ("Command", json!(command)),
+            ("ClientAddress", json!(client)),
+            ("ClientName", json!(name)),
+        ])
+    }
+}
+
+/// Reads the logs of a node's members.
+pub struct CacheLogs {
+    host: Arc<AgentHost>,
+    clients: Mutex<BTreeMap<CacheLog, Arc<RedisClient>>>,
+}
+
+impl CacheLogs {
+    /// For this node.
+    pub fn new(host: Arc<AgentHost>) -> CacheLogs {
+        CacheLogs {
+            host,
+            clients: Mutex::default(),
+        }
+    }
+
+    /// The entries after an earlier excerpt, one in each line.
+    pub async fn read(&self, log: CacheLog, after: (u64, u64)) -> Result<Excerpt, String> {
+        if log.log_type == "slow-log" {
+            return self.read_slow(&log, after).await;
+        }
+        let folder = LogFolder::new(&self.host.config.folder, &log.folder)
+            .ok_or("no member has this name")?;
+        let excerpt = folder
+            .excerpt(EngineLog::Cache, after)
+            .await
+            .map_err(|error| error.to_string())?;
+        Ok(Excerpt {
+            text: excerpt
+                .text
+                .lines()
+                .map(|line| log.engine_line(line))
+                .collect(),
+            ..excerpt
+        })
+    }
+
+    fn client(&self, log: &CacheLog) -> Result<Arc<RedisClient>, String> {
+        let mut clients = self.clients.lock().expect("no holder panics");
+        if let Some(known) = clients.get(log) {
+            return Ok(known.clone());
+        }
+        // Those of deleted members are never asked for again.
+        if clients.len() >= CLIENTS_MAX {
+            clients.clear();
+        }
+        let cache = self
+            .host
+            .catalog
+            .view()
+            .read::<Cache>(&log.cache)
+            .map_err(|error| error.to_string())?;
+        let (cache, address) = cache.zip(log.address).ok_or("the member does not run")?;
+        let client = self
+            .host
+            .reach(&cache.record, address)
+            .map_err(|error| error.to_string())?;
+        Ok(clients
+            .entry(log.clone())
+            .or_insert(Arc::new(client))
+            .clone())
+    }
+
+    async fn read_slow(&self, log: &CacheLog, after: (u64, u64)) -> Result<Excerpt, String> {
+        let client = self.client(log)?;
+        let asked = async {
+            Ok((
+                client.ask::<String>(&["INFO", "server"]).await?,
+                client
+                    .ask::<Vec<SlowEntry>>(&["SLOWLOG", "GET", SLOW_ENTRIES_MAX])
+                    .await?,
+            ))
+        };
+        let (info, mut entries) = asked.await.map_err(|error: quorate_engines::EngineError| {
+            self.clients.lock().expect("no holder panics").remove(log);
+            error.to_string()
+        })?;
+        // Ids begin anew with each start.
+        let run = info
+            .lines()
+            .find_map(|line| u64::from_str_radix(line.strip_prefix("run_id:")?.get(..12)?, 16).ok())
+            .ok_or("the engine has no run_id")?;
+        let next = if after.0 == run { after.1 } else { 0 };
+        entries.retain(|entry| entry.0 >= next);
+        entries.reverse();
+        Ok(Excerpt {
+            end: (run, entries.last().map_or(next, |entry| entry.0 + 1)),
+            dropped: entries
+                .first()
+                .filter(|_| after != (0, 0))
+                .map_or(0, |entry| entry.0 - next),
+            text: entries
+                .into_iter()
+                .map(|entry| log.slow_line(entry))
+                .collect(),
+        })
+    }
+}

@@ -1,0 +1,49 @@
+//! The event for an engine that has come back without some of its data.
+
+use std::time::Duration;
+
+use quorate_base::UnixMillis;
+use quorate_control::{Stored, Txn};
+
+use crate::agent::member::Member;
+use crate::events;
+use crate::model::{Cache, CacheKind, Member as MemberRecord, MemberState};
+
+/// After a power cut, engines may start long before the catalog has a quorum.
+const ATTEMPTS_MAX: u32 = 600;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+impl Member {
+    /// Call it after a start. A replica copies its primary, and so loses nothing.
+    pub(super) fn report_loss(&self, cache: &Stored<Cache>, record: &MemberRecord, leads: bool) {
+        let is_memcached = cache.record.kind == CacheKind::Memcached;
+        let loss =
+            if is_memcached && (record.state == MemberState::Running || record.incarnation > 0) {
+                "came back empty"
+            } else if leads && self.engine.as_ref().is_some_and(|it| !it.is_whole) {
+                "came back with its last save, or empty if it has none"
+            } else {
+                return;
+            };
+        let name = events::member_name(&cache.id, &cache.record, self.id.shard, self.id.member);
+        let txn = events::tell(
+            Txn::new(),
+            UnixMillis::now(),
+            &cache.id,
+            &cache.record,
+            &format!("Data was lost: {name} {loss}"),
+        );
+        let catalog = self.host.catalog.clone();
+        tokio::spawn(async move {
+            for attempt in 1..=ATTEMPTS_MAX {
+                match catalog.commit(txn.clone()).await {
+                    Ok(_) => return,
+                    Err(error) if attempt == ATTEMPTS_MAX => {
+                        tracing::warn!(name, %error, "a cache has lost data, and its event was not written")
+                    }
+                    Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+                }
+            }
+        });
+    }
+}

@@ -1,0 +1,49 @@
+//! The messages that ElastiCache publishes to SNS.
+
+use quorate_wire::members::Holder;
+use serde_json::{Value, json};
+
+use crate::model::{Event, Settings};
+
+/// How a message begins, and its name in "Event Notifications and Amazon SNS".
+const NAMES: [(&str, &str); 8] = [
+    ("Failover from", "FailoverComplete"),
+    ("Cache cluster created", "CacheClusterProvisioningComplete"),
+    (
+        "Replication group created",
+        "CreateReplicationGroupComplete",
+    ),
+    ("Cache node restarted", "CacheNodesRebooted"),
+    ("The node of member", "CacheNodeReplaceStarted"),
+    ("Snapshot succeeded", "SnapshotComplete"),
+    ("Snapshot failed", "SnapshotFailed"),
+    ("Deleted", "DeleteCacheClusterComplete"),
+];
+
+impl Settings {
+    /// The topic that gets the cache's events.
+    pub fn active_topic(&self) -> Option<&str> {
+        self.notification_topic_arn.as_deref().filter(|arn| {
+            !arn.is_empty()
+                && self
+                    .member("NotificationTopicStatus")
+                    .iter()
+                    .all(|it| it != "inactive")
+        })
+    }
+}
+
+impl Event {
+    /// AWS's message has one key. An event that AWS does not have comes with its sentence.
+    pub fn notification(&self) -> Value {
+        match NAMES
+            .iter()
+            .find(|(start, _)| self.message.starts_with(start))
+        {
+            Some((_, name)) => json!({ format!("ElastiCache:{name}"): self.source_id }),
+            None => {
+                json!({ "ElastiCache:Notification": format!("{}: {}", self.source_id, self.message) })
+            }
+        }
+    }
+}

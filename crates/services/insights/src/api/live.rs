@@ -1,0 +1,90 @@
+//! The console's operations on sessions. AWS has none, so they have a signing name of their own.
+
+use quorate_wire::access::Need;
+use quorate_wire::frame::{Api, Codes, Format, Member, Output, Parsed, Refusal};
+use serde_json::json;
+
+use super::InsightsService;
+use crate::query::DIMENSIONS;
+
+const SECONDS_DEFAULT: u64 = 60;
+
+quorate_wire::operations! {
+    DescribeSessions: Read [Identifier Seconds] [];
+    EndSession: Change [Identifier Node Session] [];
+}
+
+pub struct Input {
+    identifier: Member<String>,
+    node: Member<String>,
+    seconds: Member<i64>,
+    session: Member<i64>,
+}
+
+quorate_wire::input! {
+    identifier = "Identifier";
+    node = "Node";
+    seconds = "Seconds";
+    session = "Session";
+}
+
+/// Lists and ends the sessions of DB instances.
+pub struct SessionsService(pub InsightsService);
+
+impl Api for SessionsService {
+    const SIGNING_NAME: &'static str = "pi-sessions";
+    const FORMAT: Format = Format::Json;
+    const CODES: Codes = InsightsService::CODES;
+    type Op = Op;
+    type Input = Input;
+
+    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+        let call = parsed.call;
+        let id = parsed.input.identifier.required_text()?;
+        if parsed.operation == Op::DescribeSessions {
+            return self
+                .0
+                .needs_for(call, "DescribeDimensionKeys", id, &DIMENSIONS.each_ref())
+                .await;
+        }
+        // Policies give `pi:*` to readers, so this takes the permission that ends all sessions.
+        let instance = self.0.region(call)?.instance(id).await?;
+        let arn = format!(
+            "arn:aws:rds:{}:{}:db:{}",
+            call.region, call.account, instance.name
+        );
+        Ok(vec![
+            Need::new("rds:RebootDBInstance", arn)
+                .looked_up(quorate_wire::access::Lookup::Resource),
+        ])
+    }
+
+    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+        let input = &parsed.input;
+        let region = self.0.region(parsed.call)?;
+        let instance = region.instance(input.identifier.required_text()?).await?;
+        Ok(Output::Json(match parsed.operation {
+            Op::DescribeSessions => json!(
+                region
+                    .overview(
+                        &instance,
+                        input.seconds.within(10..=3_600)?.unwrap_or(SECONDS_DEFAULT)
+                    )
+                    .await?
+            ),
+            Op::EndSession => {
+                region
+                    .end_session(
+                        &instance,
+                        input
+                            .session
+                            .within(1..=u64::MAX)?
+                            .ok_or(Refusal::Missing("Session"))?,
+                        input.node.text(),
+                    )
+                    .await?;
+                json!({})
+            }
+        }))
+    }
+}

@@ -1,0 +1,122 @@
+//! The operations of the `pi` API.
+
+use quorate_wire::frame::Refusal;
+use serde_json::{Value, json};
+
+use super::model::Input;
+use super::request::{Grouping, METRICS};
+use crate::load::{Load, Span};
+use crate::query::{DIMENSIONS, Group};
+use crate::region::InsightsRegion;
+
+fn top(load: &Load, all: &Group, grouping: Option<&Grouping>) -> Result<Vec<Group>, Refusal> {
+    grouping.map_or(Ok(Vec::new()), |by| {
+        Ok(all.top(load, &by.dimensions()?, by.limit()?))
+    })
+}
+
+pub(super) async fn metrics(
+    region: &InsightsRegion,
+    resource: &str,
+    input: &Input,
+) -> Result<Value, Refusal> {
+    input.metric_queries.required()?;
+    let span = input.span()?;
+    let shift_s = if input.period_alignment.text() == Some("START_TIME") {
+        0
+    } else {
+        span.period_s
+    };
+    let load = region.read(resource, span.clone()).await?;
+    let mut list = Vec::new();
+    for query in input.queries()? {
+        let statistic = query.statistic()?;
+        let all = Group::filtered(&load, &query.filter()?);
+        for group in [&all]
+            .into_iter()
+            .chain(&top(&load, &all, query.group_by.as_ref())?)
+        {
+            // As at AWS, a period without samples has a point without a value.
+            let starts = span.seconds.clone().step_by(span.period_s as usize);
+            let points = Value::from_iter(starts.map(|at_s| json!({ "Timestamp": at_s + shift_s, "Value": load.slots.get(&at_s).map(|slot| statistic(group, slot)) })));
+            list.push(json!({ "Key": { "Metric": query.metric, "Dimensions": Some(&group.values).filter(|it| !it.is_empty()) }, "DataPoints": points }));
+        }
+    }
+    Ok(
+        json!({ "AlignedStartTime": span.seconds.start, "AlignedEndTime": span.seconds.end, "Identifier": resource, "MetricList": list }),
+    )
+}
+
+pub(super) async fn keys(
+    region: &InsightsRegion,
+    resource: &str,
+    input: &Input,
+) -> Result<Value, Refusal> {
+    let query = input.queries()?.pop().ok_or(Refusal::Missing("Metric"))?;
+    let statistic = query.statistic()?;
+    let seconds = input.span()?.seconds;
+    let load = region.read(resource, Span::whole(seconds.clone())).await?;
+    let all = Group::filtered(&load, &query.filter()?);
+    let total = |group: &Group| {
+        load.slots
+            .get(&seconds.start)
+            .map(|slot| statistic(group, slot))
+    };
+    let partitions =
+        Some(top(&load, &all, input.partition_by.parse()?.as_ref())?).filter(|it| !it.is_empty());
+    let each_partition = |show: &dyn Fn(&Group) -> Value| {
+        partitions
+            .as_ref()
+            .map(|all| Value::from_iter(all.iter().map(show)))
+    };
+    let key = |group: &Group| json!({ "Dimensions": group.values, "Total": total(group), "Partitions": each_partition(&|part| json!(total(&group.within(part)))) });
+    Ok(json!({
+        "AlignedStartTime": seconds.start,
+        "AlignedEndTime": seconds.end,
+        "PartitionKeys": each_partition(&|part| json!({ "Dimensions": part.values })),
+        "Keys": Value::from_iter(top(&load, &all, query.group_by.as_ref())?.iter().map(key)),
+    }))
+}
+
+pub(super) async fn details(
+    region: &InsightsRegion,
+    resource: &str,
+    input: &Input,
+) -> Result<Value, Refusal> {
+    let dimension = input.details()?.pop().ok_or(Refusal::Missing("Group"))?;
+    let text = match u64::from_str_radix(input.group_identifier.required_text()?, 16) {
+        Ok(id) => region.text(resource, id).await?,
+        Err(_) => None,
+    };
+    let status = if text.is_some() {
+        "AVAILABLE"
+    } else {
+        "UNAVAILABLE"
+    };
+    Ok(json!({ "Dimensions": [{ "Dimension": dimension.name, "Value": text, "Status": status }] }))
+}
+
+pub(super) fn available_dimensions(input: &Input) -> Value {
+    let groups = Value::from_iter(DIMENSIONS.chunk_by(|a, b| a.group() == b.group()).map(
+        |group| {
+            let dimensions =
+                Value::from_iter(group.iter().map(|it| json!({ "Identifier": it.name })));
+            json!({ "Group": group[0].group(), "Dimensions": dimensions })
+        },
+    ));
+    let asked = METRICS.iter().filter(|metric| {
+        input
+            .metrics
+            .items()
+            .iter()
+            .any(|it| it.starts_with(*metric))
+    });
+    json!({ "MetricDimensions": Value::from_iter(asked.map(|metric| json!({ "Metric": metric, "Groups": groups }))) })
+}
+
+pub(super) fn available_metrics(input: &Input) -> Value {
+    let offered = METRICS
+        .iter()
+        .filter(|_| input.metric_types.items().iter().any(|it| it == "db"));
+    json!({ "Metrics": Value::from_iter(offered.map(|metric| json!({ "Metric": metric, "Description": "Average active sessions", "Unit": "Sessions" }))) })
+}

@@ -1,0 +1,175 @@
+//! The queries and the times of a request, checked.
+
+use std::collections::BTreeMap;
+
+use quorate_wire::frame::{Refusal, require};
+use serde::Deserialize;
+
+use super::model::Input;
+use crate::load::{Slot, Span};
+use crate::query::{DIMENSIONS, Dimension, Group};
+
+pub(super) const METRICS: [&str; 2] = ["db.load", "db.sampledload"];
+const PERIODS_S: [u64; 5] = [1, 60, 300, 3_600, 86_400];
+/// A request without a period gets the shortest one that gives no more points.
+const POINTS_DEFAULT: u64 = 350;
+const POINTS_MAX: u64 = 4_000;
+const QUERIES_MAX: usize = 15;
+const LIMIT_MAX: usize = 25;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Grouping {
+    group: String,
+    dimensions: Option<Vec<String>>,
+    limit: Option<usize>,
+}
+
+impl Grouping {
+    pub(super) fn dimensions(&self) -> Result<Vec<&'static Dimension>, Refusal> {
+        let found: Vec<_> = match &self.dimensions {
+            Some(names) => names
+                .iter()
+                .map(|name| Dimension::find(name))
+                .collect::<Result<_, _>>()?,
+            None => DIMENSIONS
+                .iter()
+                .filter(|it| it.group() == self.group)
+                .collect(),
+        };
+        let is_valid = (1..=DIMENSIONS.len()).contains(&found.len())
+            && found.iter().all(|it| it.group() == self.group);
+        require(is_valid, || {
+            format!(
+                "The group {:.100} is not offered, or lacks these dimensions.",
+                self.group
+            )
+        })?;
+        Ok(found)
+    }
+
+    pub(super) fn limit(&self) -> Result<usize, Refusal> {
+        Some(self.limit.unwrap_or(10))
+            .filter(|limit| (1..=LIMIT_MAX).contains(limit))
+            .ok_or_else(|| Refusal::Invalid(format!("Limit must be from 1 to {LIMIT_MAX}.")))
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Query {
+    pub(super) metric: String,
+    pub(super) group_by: Option<Grouping>,
+    filter: Option<BTreeMap<String, String>>,
+}
+
+impl Query {
+    pub(super) fn filter(&self) -> Result<Vec<(&'static Dimension, String)>, Refusal> {
+        self.filter
+            .iter()
+            .flatten()
+            .map(|(name, value)| Ok((Dimension::find(name)?, value.clone())))
+            .collect()
+    }
+
+    pub(super) fn statistic(&self) -> Result<fn(&Group, &Slot) -> f64, Refusal> {
+        let is_total = self.group_by.is_none() && self.filter()?.is_empty();
+        match self
+            .metric
+            .rsplit_once('.')
+            .filter(|(metric, _)| METRICS.contains(metric))
+        {
+            Some((_, "avg")) => Ok(|group, slot| group.sum(slot) / slot.samples as f64),
+            Some((_, "min")) if is_total => {
+                Ok(|_, slot| slot.extremes.unwrap_or_default()[0] as f64)
+            }
+            Some((_, "max")) if is_total => {
+                Ok(|_, slot| slot.extremes.unwrap_or_default()[1] as f64)
+            }
+            Some((_, "sum")) => Ok(Group::sum),
+            Some((_, "sample_count")) => Ok(|_, slot| slot.samples as f64),
+            _ => Err(Refusal::Invalid(format!(
+                "The metric {:.100} is not offered. Use db.load with .avg, .sum or .sample_count, or without a group or filter with .min or .max. Counters are in CloudWatch.",
+                self.metric
+            ))),
+        }
+    }
+}
+
+impl Input {
+    /// Those of `GetResourceMetrics`, or the one of `DescribeDimensionKeys`.
+    pub(super) fn queries(&self) -> Result<Vec<Query>, Refusal> {
+        if let Some(metric) = self.metric.cloned() {
+            return Ok(vec![Query {
+                metric,
+                group_by: Some(self.group_by.parse_required()?),
+                filter: self.filter.parse()?,
+            }]);
+        }
+        let queries: Vec<Query> = self.metric_queries.parse()?.unwrap_or_default();
+        require(queries.len() <= QUERIES_MAX, || {
+            format!("A request has at most {QUERIES_MAX} queries.")
+        })?;
+        Ok(queries)
+    }
+
+    /// The dimensions of `GetDimensionKeyDetails`, which may be named without their group.
+    pub(super) fn details(&self) -> Result<Vec<&'static Dimension>, Refusal> {
+        let Some(group) = self.group.text() else {
+            return Ok(Vec::new());
+        };
+        let statement = Dimension::find(&format!("{group}.statement"))?;
+        require(
+            self.requested_dimensions
+                .items()
+                .iter()
+                .all(|name| name == "statement" || name == statement.name),
+            || String::from("Only statements have details."),
+        )?;
+        Ok(vec![statement])
+    }
+
+    /// Every dimension that the request shows or tests.
+    pub(super) fn dimensions(&self) -> Result<Vec<&'static Dimension>, Refusal> {
+        let queries = self.queries()?;
+        let mut all = self.details()?;
+        for grouping in queries
+            .iter()
+            .filter_map(|it| it.group_by.as_ref())
+            .chain(&self.partition_by.parse()?)
+        {
+            all.extend(grouping.dimensions()?);
+        }
+        for query in &queries {
+            all.extend(query.filter()?.into_iter().map(|(dimension, _)| dimension));
+        }
+        Ok(all)
+    }
+
+    /// Widened to whole periods.
+    pub(super) fn span(&self) -> Result<Span, Refusal> {
+        let start_s = *self.start_time.required()? as u64;
+        let end_s = self.end_time.required()?.ceil().min(u32::MAX.into()) as u64;
+        require(start_s < end_s, || {
+            String::from("StartTime must be before EndTime.")
+        })?;
+        let fitting = PERIODS_S
+            .into_iter()
+            .find(|period_s| (end_s - start_s) / period_s <= POINTS_DEFAULT)
+            .unwrap_or(86_400);
+        let period_s = self
+            .period_in_seconds
+            .within(1..=86_400)?
+            .unwrap_or(fitting);
+        require(PERIODS_S.contains(&period_s), || {
+            format!("PeriodInSeconds must be one of {PERIODS_S:?}.")
+        })?;
+        require((end_s - start_s) / period_s <= POINTS_MAX, || {
+            format!("A request covers at most {POINTS_MAX} periods. Choose a longer period.")
+        })?;
+        Ok(Span {
+            seconds: start_s - start_s % period_s..end_s.next_multiple_of(period_s),
+            period_s,
+        })
+    }
+}

@@ -1,0 +1,23 @@
+//! Performance Insights: samples of sessions, their history, and the `pi` API (`docs/design/insights.md`).
+//!
+//! Invariant: a statement loses its literals on the node that reads it. Must not know how an engine is run.
+
+mod api;
+mod contributors;
+mod copy;
+mod findings;
+mod load;
+mod query;
+mod region;
+mod sampler;
+mod sessions;
+mod statement;
+mod store;
+
+pub use api::{InsightsService, SessionsService};
+pub use contributors::store_hot_keys;
+pub use copy::HistoryCopy;
+pub use findings::Overview;
+pub use region::InsightsRegion;
+pub use sampler::sample_sessions;
+pub use sessions::route_sessions;

@@ -1,0 +1,152 @@
+//! Counts of active sessions over time. This is also format 1 of the stored history.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The dimensions of an active session.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Key {
+    pub(crate) wait: String,
+    /// The id of its text.
+    pub(crate) statement: u64,
+    pub(crate) user: String,
+    pub(crate) host: String,
+    pub(crate) database: String,
+    pub(crate) application: String,
+    pub(crate) session_type: String,
+    /// Of Contributor Insights, whose only other dimension is the gateway, in `host`.
+    pub(crate) item_key: Vec<String>,
+}
+
+impl Key {
+    pub(crate) fn id(&self) -> u64 {
+        xxh3_64(&postcard::to_stdvec(self).expect("it is plain data"))
+    }
+}
+
+/// One second, or one period of a query.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Slot {
+    pub(crate) samples: u64,
+    /// Of a period: the fewest and the most sessions in one sample.
+    pub(crate) extremes: Option<[u64; 2]>,
+    /// Sessions by the ids of their keys, summed over the samples.
+    pub(crate) counts: BTreeMap<u64, u64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Load {
+    /// By their first seconds.
+    pub(crate) slots: BTreeMap<u64, Slot>,
+    pub(crate) keys: BTreeMap<u64, Key>,
+    pub(crate) texts: BTreeMap<u64, String>,
+}
+
+/// The times of a query. Periods are counted from the start.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Span {
+    pub(crate) seconds: Range<u64>,
+    pub(crate) period_s: u64,
+}
+
+impl Slot {
+    fn widen(&mut self, [least, most]: [u64; 2]) {
+        self.extremes = Some(self.extremes.map_or([least, most], |[low, high]| {
+            [low.min(least), high.max(most)]
+        }));
+    }
+}
+
+impl Span {
+    /// As one period.
+    pub(crate) fn whole(seconds: Range<u64>) -> Span {
+        Span {
+            period_s: seconds.end - seconds.start,
+            seconds,
+        }
+    }
+}
+
+/// As at AWS, only `GetDimensionKeyDetails` has more of a statement.
+const LISTED_CHARS_MAX: usize = 500;
+
+impl Load {
+    pub(crate) fn add_sample(
+        &mut self,
+        at_s: u64,
+        sessions: impl IntoIterator<Item = (Key, String)>,
+    ) {
+        let mut slot = Slot {
+            samples: 1,
+            ..Slot::default()
+        };
+        for (key, text) in sessions {
+            let id = key.id();
+            *slot.counts.entry(id).or_default() += 1;
+            self.texts.insert(key.statement, text);
+            self.keys.insert(id, key);
+        }
+        self.slots.insert(at_s, slot);
+    }
+
+    /// Joins two copies. The higher of two counts stands, so order and repetition change nothing.
+    pub(crate) fn merge(&mut self, other: Load) {
+        for (at_s, slot) in other.slots {
+            let own = self.slots.entry(at_s).or_default();
+            own.samples = own.samples.max(slot.samples);
+            slot.extremes.into_iter().for_each(|both| own.widen(both));
+            for (id, count) in slot.counts {
+                let kept = own.counts.entry(id).or_default();
+                *kept = count.max(*kept);
+            }
+        }
+        self.keys.extend(other.keys);
+        self.texts.extend(other.texts);
+    }
+
+    /// Adds the seconds of `stored` to this one's periods.
+    pub(crate) fn add_periods(&mut self, stored: &Load, span: &Span) {
+        for (at_s, slot) in stored.slots.range(span.seconds.clone()) {
+            let period = self
+                .slots
+                .entry(at_s - (at_s - span.seconds.start) % span.period_s.max(1))
+                .or_default();
+            period.samples += slot.samples;
+            period.widen([slot.counts.values().sum(); 2]);
+            for (id, count) in &slot.counts {
+                *period.counts.entry(*id).or_default() += count;
+                let key = self
+                    .keys
+                    .entry(*id)
+                    .or_insert_with(|| stored.keys[id].clone());
+                if let Some(text) = stored.texts.get(&key.statement) {
+                    self.texts
+                        .entry(key.statement)
+                        .or_insert_with(|| text.chars().take(LISTED_CHARS_MAX).collect());
+                }
+            }
+        }
+    }
+
+    pub(crate) fn samples(&self) -> u64 {
+        self.slots.values().map(|slot| slot.samples).sum()
+    }
+
+    /// Of its samples and counts. Those of disjoint parts add up.
+    pub(crate) fn digest(&self) -> u64 {
+        self.slots
+            .iter()
+            .flat_map(|(at_s, slot)| {
+                let ids = slot
+                    .counts
+                    .keys()
+                    .copied()
+                    .chain((slot.samples > 0).then_some(0));
+                ids.map(|id| xxh3_64([*at_s, id].map(u64::to_le_bytes).as_flattened()))
+            })
+            .fold(0, u64::wrapping_add)
+    }
+}

@@ -1,0 +1,146 @@
+//! The DB instances of all kinds that have Performance Insights or export logs.
+
+use quorate_base::NodeId;
+use quorate_control::{CatalogError, Stored, View};
+use quorate_engines::logs::EngineLog;
+
+use crate::catalogue::Program;
+use crate::clusters::model::Cluster;
+use crate::model::{Instance, Recorded, Tag, cluster_named};
+
+/// A DB instance as users know it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Monitored {
+    /// `DBInstanceIdentifier`.
+    pub name: String,
+    /// `DbiResourceId`.
+    pub resource_id: String,
+    /// `DBClusterIdentifier`.
+    pub cluster: Option<String>,
+    /// The resource id under which nodes have its server and its folder.
+    pub server: String,
+    /// Where it serves.
+    pub node: Option<NodeId>,
+    /// The nodes of its other copies.
+    pub standbys: Vec<NodeId>,
+    /// Its engine.
+    pub program: Program,
+    /// Whether it runs on a volume.
+    pub is_aurora: bool,
+    /// The retention of Performance Insights; none if that is off.
+    pub insights_days: Option<u32>,
+    /// The exported logs, with AWS's names for them.
+    pub logs: Vec<(&'static str, EngineLog)>,
+    /// Its tags.
+    pub tags: Vec<Tag>,
+}
+
+const LOGS: [(&str, EngineLog); 5] = [
+    ("postgresql", EngineLog::Postgres),
+    ("error", EngineLog::Mariadb),
+    ("slowquery", EngineLog::SlowQuery),
+    ("general", EngineLog::General),
+    ("audit", EngineLog::Audit),
+];
+
+/// AWS's other types of log are accepted, and have no text here.
+pub(crate) fn is_exportable(log: &str) -> bool {
+    LOGS.iter().any(|(name, _)| *name == log)
+}
+
+fn is_monitored(settings: &Recorded) -> bool {
+    settings.performance_insights.is_some() || !settings.log_exports.is_empty()
+}
+
+fn insights_days(settings: &Recorded) -> Option<u32> {
+    settings
+        .performance_insights
+        .as_ref()
+        .map(|it| it.retention_days)
+}
+
+fn logs(settings: &[&Recorded]) -> Vec<(&'static str, EngineLog)> {
+    LOGS.into_iter()
+        .filter(|(name, _)| {
+            settings
+                .iter()
+                .flat_map(|it| &it.log_exports)
+                .any(|it| it == name)
+        })
+        .collect()
+}
+
+impl Monitored {
+    /// All of a region.
+    pub fn all(view: &View) -> Result<Vec<Monitored>, CatalogError> {
+        let mut all = Vec::from_iter(
+            view.table::<Instance>()?
+                .iter()
+                .filter(|it| is_monitored(&it.record.settings.recorded))
+                .flat_map(Monitored::of_instance),
+        );
+        for Stored { id, record, .. } in view.table::<Cluster>()?.iter() {
+            let shared = &record.settings.recorded;
+            let members = record
+                .members
+                .iter()
+                .filter(|(_, member)| is_monitored(shared) || is_monitored(&member.recorded));
+            all.extend(members.map(|(name, member)| Monitored {
+                name: name.clone(),
+                resource_id: member.resource_id.clone(),
+                cluster: Some(id.clone()),
+                server: member.resource_id.clone(),
+                node: member.node.clone(),
+                standbys: Vec::new(),
+                program: Program::of_version(&record.settings.engine_version),
+                is_aurora: true,
+                insights_days: insights_days(&member.recorded).or(insights_days(shared)),
+                logs: logs(&[shared, &member.recorded]),
+                tags: member.tags.clone(),
+            }));
+        }
+        Ok(all)
+    }
+
+    fn of_instance(Stored { id, record, .. }: &Stored<Instance>) -> Vec<Monitored> {
+        let nodes = || record.topology.members.keys();
+        let primary = &record.topology.primary;
+        let own = Monitored {
+            name: id.clone(),
+            resource_id: record.resource_id.clone(),
+            cluster: cluster_named(id).map(str::to_owned),
+            server: record.resource_id.clone(),
+            node: primary.clone(),
+            standbys: nodes()
+                .filter(|node| Some(*node) != primary.as_ref())
+                .cloned()
+                .collect(),
+            program: record.program(),
+            is_aurora: false,
+            insights_days: insights_days(&record.settings.recorded),
+            logs: logs(&[&record.settings.recorded]),
+            tags: record.tags.clone(),
+        };
+        let Some(form) = &record.cluster else {
+            return vec![own];
+        };
+        form.instances
+            .iter()
+            .map(|(zone, it)| Monitored {
+                name: it.id.clone(),
+                resource_id: it.resource_id.clone(),
+                node: nodes().find(|node| node.zone() == *zone).cloned(),
+                standbys: Vec::new(),
+                ..own.clone()
+            })
+            .collect()
+    }
+
+    /// AWS's name for the group of one of its logs.
+    pub fn log_group(&self, log: &str) -> String {
+        match &self.cluster {
+            Some(cluster) => format!("/aws/rds/cluster/{cluster}/{log}"),
+            None => format!("/aws/rds/instance/{}/{log}", self.name),
+        }
+    }
+}
