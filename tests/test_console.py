@@ -211,7 +211,6 @@ def test_no_form_overwrites_what_changed_since_it_was_loaded(page, region):
     assert read()["plan"] == "theirs"
     press(page.get_by_role("dialog", name="Delete item"), "Delete")
     expect(page.get_by_text("Scan: 0 items")).to_be_visible()
-    press(page, "Close")
 
     go(page, "Resources", "plans", "Change")
     press(page, "Set capacity: plans")

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from harness.access import denied
 from harness.aurora import Clusters
 from harness.aws import PASSWORD, Rds, client
 from harness.browser import chromium, link, tab
@@ -298,8 +299,7 @@ def test_a_colleague_signs_in_with_a_read_only_key(page, browser, region):
             other.keyboard.press("Enter")
             expect(other.get_by_role("main")).to_contain_text(shown)
         assert key in str(sent) and secret not in str(sent)
-        press(other, "Delete: shared")
-        assert "not authorized" in submit(other, {"Type shared to confirm": "shared"})
+        denied(dynamodb(region, key=key, secret=secret).delete_table, TableName="shared")
         go(page, "Audit log")
         expect(page.get_by_role("row").filter(has_text="DeleteTable").first).to_contain_text(
             re.compile("analyst.*not authorized")

@@ -34,10 +34,13 @@ function callsOf(service) {
 export const rds = callsOf("rds");
 export const caches = callsOf("elasticache");
 export const tables = callsOf("dynamodb");
+export const insights = callsOf("pi");
+export const sessions = callsOf("pi-sessions");
 export const iam = callsOf("iam");
 export const cloudTrail = callsOf("cloudtrail");
 export const cloudWatch = callsOf("cloudwatch");
 export const secrets = callsOf("secretsmanager");
+export const consoleSql = callsOf("sql");
 export const dataApi = callsOf("rds-data");
 
 /** @type {(value: any, path?: string) => [string, string][]} */

@@ -2,7 +2,6 @@
 
 import { clockOf } from "./clock.js";
 import { button, h } from "./dom.js";
-import { openItems } from "./items.js";
 import { zoneOf } from "./model.js";
 import { href, resourceLink } from "./parts.js";
 import { now, part } from "./state.js";
@@ -70,7 +69,10 @@ function head(resource) {
     h("span", { class: `badge ${isWell ? "good" : "busy"}` }, status),
     h("span", { class: "quiet" }, about.join(" · ")),
     h("span", { class: "grows" }, clock(resource)),
-    table && button(t("Items"), () => openItems(region, id), { "aria-label": t("Items of {name}", { name: id }) }),
+    table &&
+      button(t("Items"), () => (location.hash = href("resources", region, "table", id, "items")), {
+        "aria-label": t("Items of {name}", { name: id }),
+      }),
     button(t("Details"), () => (location.hash = href("resources", region, outline.kind, id)), {
       "aria-label": t("Details of {name}", { name: id }),
     }),

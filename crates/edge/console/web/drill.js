@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { form, h, select } from "./dom.js";
+import { may } from "./permissions.js";
 import { attempt, part, regionNames } from "./state.js";
 import { t } from "./words.js";
 
@@ -10,7 +11,7 @@ const FAULTS = ["kill-zone", "kill-node", "kill-engine", "pause-zone", "pause-no
 let kind = "multi-az";
 
 export function drillPanel() {
-  if (!part("live/processes")) return null;
+  if (!part("live/processes") || !may("quorate:InjectFault")) return null;
   const run = part("drill");
   const kinds = ["multi-az", "dynamodb", ...(regionNames().length > 1 ? ["global"] : [])];
   const faults = FAULTS.filter((fault) => kind === "multi-az" || fault !== "kill-engine");

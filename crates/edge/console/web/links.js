@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 import { replication } from "./cards.js";
 import { button, form, h, input } from "./dom.js";
+import { may } from "./permissions.js";
 import { attempt, part } from "./state.js";
 import { t } from "./words.js";
 
@@ -46,7 +47,7 @@ export function linksPanel(regions) {
       { "role": "group", "aria-label": name, "data-key": name },
       head,
       globalTables(regions, link.ends),
-      delay,
+      may("quorate:InjectFault") && delay,
     );
   });
   return h("section", { "class": "panel", "data-key": "links" }, h("h2", {}, t("Links between regions")), links);

@@ -11,6 +11,7 @@ import { adminView } from "./pages/admin.js";
 import { snapshotsView } from "./pages/backups.js";
 import { alarmsView } from "./pages/monitoring.js";
 import { resourcesView } from "./pages/resources.js";
+import { may } from "./permissions.js";
 import { pictureView } from "./picture.js";
 import { loadMetrics, metricsView } from "./plots.js";
 import { signInView } from "./sign-in.js";
@@ -20,6 +21,14 @@ import { language, sentence, t } from "./words.js";
 const RECONNECT_MS = 1_000;
 const REFRESH_MS = 2_500;
 const TICK_MS = 100;
+const CREATING = [
+  "rds:CreateDBInstance",
+  "rds:CreateDBCluster",
+  "dynamodb:CreateTable",
+  "elasticache:CreateReplicationGroup",
+  "elasticache:CreateCacheCluster",
+  "elasticache:CreateServerlessCache",
+];
 
 /** @type {Record<string, {title: string, draw: (path: string[]) => import("./dom.js").Child, load?: () => Promise<void>}>} */
 const VIEWS = {
@@ -64,8 +73,10 @@ function header() {
     { class: "top row" },
     h("h1", {}, "Quorate"),
     h("nav", { class: "grows" }, !locked && Object.keys(VIEWS).map(link)),
-    !locked && button(t("Create"), openCreate, { "class": "main", "data-key": "create" }),
-    button(other === "ko" ? "한국어" : "English", switchLanguage, { lang: other }),
+    !locked &&
+      CREATING.map(may).includes(true) &&
+      button(t("Create"), openCreate, { "class": "main", "data-key": "create" }),
+    button(other === "ko" ? "KO 한국어" : "English", switchLanguage, { lang: other }),
     button(isDark() ? t("Light") : t("Dark"), () => setTheme(isDark() ? "light" : "dark")),
     !locked && button(t("Sign out"), () => attempt(() => call("close", null))),
   );

@@ -7,6 +7,7 @@ import { drillPanel } from "./drill.js";
 import { eventList } from "./events.js";
 import { linksPanel } from "./links.js";
 import { regionView } from "./model.js";
+import { may } from "./permissions.js";
 import { attempt, regionNames } from "./state.js";
 import { t, term } from "./words.js";
 
@@ -105,6 +106,7 @@ function zoneHead(zone, nodes, isDark, isControlled) {
  * @param {NodeView[]} nodes
  */
 function faults(on, name, nodes) {
+  if (!may("quorate:InjectFault")) return [];
   const any = (/** @type {string} */ state) => nodes.some((node) => node.state === state);
   const isDown = !any("running") && !any("paused");
   const verb = (/** @type {string} */ verb, /** @type {string} */ text, disabled = false) =>

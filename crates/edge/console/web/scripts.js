@@ -1,5 +1,7 @@
 // Calls as commands of the aws command line, and as Terraform. A password becomes a variable.
 
+import { part } from "./state.js";
+
 /** @typedef {import("./aws.js").Call} Call */
 
 /** @type {Record<string, [string, Record<string, string>]>} The resource of each action, and the arguments that Terraform renames. */
@@ -50,15 +52,24 @@ export const shellWord = (text) => (/^[\w.:/=@,+-]+$/.test(text) ? text : `'${te
 /** @type {(value: unknown) => string} */
 const literal = (value) => JSON.stringify(value).replace(/([$%])\{/g, "$1$1{");
 
+/** @type {(region: string, ...words: string[]) => string} A command for the gateway's host, whatever its data folder. */
+export const quorate = (region, ...words) =>
+  ["quorate", ...words, "--region", region, "--data", part("live/regions").data_folder].map(shellWord).join(" ");
+
 /** @type {(region: string, call: Call) => string} */
 export function command(region, { service, action, parameters }) {
+  if (service === "pi-sessions")
+    return quorate(region, "top", parameters.Identifier, "--end", String(parameters.Session));
   const options = Object.entries(parameters).map(([member, value]) => {
     const name = words(member, "-");
     if (typeof value === "boolean") return value ? `--${name}` : `--no-${name}`;
     if (member === "MasterUserPassword") return `--${name} "$PASSWORD"`;
     return `--${name} ${shellWord(typeof value === "object" ? JSON.stringify(value) : String(value))}`;
   });
-  return [`aws ${service} ${words(action, "-")} --region ${region}`, ...options].join(" \\\n    ");
+  return [
+    `aws ${service} ${words(action, "-")} --region ${region} --endpoint-url ${shellWord(location.origin)}`,
+    ...options,
+  ].join(" \\\n    ");
 }
 
 /** @type {(members: object, renamed: Record<string, string>) => string[]} */

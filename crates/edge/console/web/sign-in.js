@@ -80,6 +80,7 @@ export function signInView(why) {
           {},
           h("a", { href: `https://${location.host}/${location.hash}` }, t("Use https to sign in with an access key.")),
         ),
+    hint(t("In test mode any key will do, and the commands below need --test.")),
     hint(t("On the gateway's host, this command opens the console without a key:")),
     h("pre", {}, "quorate console"),
     hint(t("This address is also an AWS API endpoint. These commands point the aws command line and SDKs here:")),

@@ -5,6 +5,7 @@ import { openDialog } from "./dialog.js";
 import { button, form, h, patch } from "./dom.js";
 import { refresh, reload } from "./loaded.js";
 import { snippet } from "./parts.js";
+import { may } from "./permissions.js";
 import { command, terraform } from "./scripts.js";
 import { announce } from "./state.js";
 import { sentence, t } from "./words.js";
@@ -159,8 +160,16 @@ export function taskForm(dialog, region, { title, note, fields = {}, destroys, u
   );
 }
 
-/** @type {(region: string, task: Task, of?: string) => HTMLElement} `of` names the thing that it acts on. */
+/** @type {(region: string, task: Task, of?: string) => HTMLElement | false} `of` names the thing that it acts on. A key without the permission gets no button. */
 export function taskButton(region, task, of) {
+  const values = Object.fromEntries(Object.entries(task.fields ?? {}).map(([name, { value = "" }]) => [name, value]));
+  if (
+    task
+      .calls(values)
+      .map(({ service, action }) => may(`${service}:${action}`))
+      .includes(false)
+  )
+    return false;
   const name = of && `${task.title}: ${of}`;
   const key = name ?? task.title;
   drawn.set(key, task);

@@ -36,12 +36,7 @@ export async function describeTable(region, TableName) {
         t("Capacity"),
         mode === "PROVISIONED" ? `${units.ReadCapacityUnits} RCU · ${units.WriteCapacityUnits} WCU` : t("On demand"),
       ],
-      ...[...list(it.GlobalSecondaryIndexes), ...list(it.LocalSecondaryIndexes)].map((one) => [
-        t("Index"),
-        `${one.IndexName} (${list(one.KeySchema)
-          .map((key) => key.AttributeName)
-          .join(", ")})`,
-      ]),
+
       ...replicas.map((name) => [t("Replica in {name}", { name }), resourceLink(name, "table", TableName)]),
       [t("Deletion protection"), yesOrNo(it.DeletionProtectionEnabled)],
     ],

@@ -66,7 +66,9 @@ function tagsPanel({ service, arn }, region) {
 
 /** @type {import("../kinds/kinds.js").Tab} */
 export function changeTab(subject, region) {
-  const rows = subject.changes.flatMap((task) => (task ? [[taskButton(region, task, subject.id), task.note]] : []));
+  const rows = subject.changes
+    .flatMap((task) => (task ? [[taskButton(region, task, subject.id), task.note]] : []))
+    .filter(([button]) => button);
   return [
     pendingPanel(subject),
     rows.length > 0 && panel(t("Change"), table([t("Action"), t("Effect")], rows)),

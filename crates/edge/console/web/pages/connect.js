@@ -4,7 +4,8 @@ import { list, secrets, send } from "../aws.js";
 import { openDialog } from "../dialog.js";
 import { button, h } from "../dom.js";
 import { facts, hint, panel, row, snippet } from "../parts.js";
-import { shellWord } from "../scripts.js";
+import { may } from "../permissions.js";
+import { quorate, shellWord } from "../scripts.js";
 import { part } from "../state.js";
 import { taskButton } from "../task.js";
 import { t } from "../words.js";
@@ -58,7 +59,7 @@ function clients({ engine, login, hasTls, described }, { Address, Port }) {
   };
 }
 
-/** @type {(login: NonNullable<Subject["login"]>, region: string) => HTMLElement} */
+/** @type {(login: NonNullable<Subject["login"]>, region: string) => HTMLElement | false} */
 function password({ secret, holder, manage }, region) {
   const reveal = () => {
     const dialog = openDialog(t("Show the password"));
@@ -67,12 +68,9 @@ function password({ secret, holder, manage }, region) {
       dialog.body.append(snippet(t("Password"), JSON.parse(SecretString).password));
     });
   };
-  if (secret) return button(t("Show the password"), reveal);
+  if (secret) return may("secretsmanager:GetSecretValue") && button(t("Show the password"), reveal);
   if (holder) return row(t("The same as for:"), holder);
-  return row(
-    t("It cannot be shown. A restored database has the password that its source had then."),
-    taskButton(region, manage),
-  );
+  return row(t("It is not stored, so it cannot be shown."), taskButton(region, manage));
 }
 
 /** @type {import("../kinds/kinds.js").Tab} */
@@ -109,7 +107,15 @@ export function connectTab(subject, region, kind) {
       [t("Password"), login && password(login, region)],
       hasTls ? certificate : [],
     ]),
-    engine !== "memcached" && snippet(t("On the gateway's host"), line("quorate", "connect", id, "--region", region)),
+    engine !== "memcached" &&
+      snippet(
+        t("On the gateway's host"),
+        quorate(
+          region,
+          "connect",
+          `${subject.service === "elasticache" ? "cache" : kind === "instance" ? "db" : "cluster"}:${id}`,
+        ),
+      ),
     Object.entries(clients(subject, nodes[0] ?? endpoint)).map(([title, code]) => snippet(title, code)),
   );
 }

@@ -82,7 +82,7 @@ function userPage(region, UserName) {
     fields: { PolicyName: nameField(name), PolicyDocument: { label: t("Policy"), type: "textarea", value } },
     calls: (values) => [act("PutUserPolicy", values)],
   });
-  /** @type {(name: string, action: string, more: object) => HTMLElement} */
+  /** @type {(name: string, action: string, more: object) => HTMLElement | false} */
   const remove = (name, action, more) =>
     taskButton(region, { title: t("Remove"), calls: () => [act(action, more)] }, name);
   const keyRow = (/** @type {any} */ { AccessKeyId, Status, CreateDate }) => {

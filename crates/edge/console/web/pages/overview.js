@@ -6,6 +6,7 @@ import { dateTime, facts, hint, listing, panel, snippet } from "../parts.js";
 import { part } from "../state.js";
 import { bytes, number, t, term } from "../words.js";
 import { pendingPanel } from "./change.js";
+import { tablePanels } from "./table-settings.js";
 
 /** @type {import("../kinds/kinds.js").Tab} */
 export function overviewTab(subject, region, kind) {
@@ -24,7 +25,7 @@ export function overviewTab(subject, region, kind) {
       snippet("JSON", JSON.stringify(described, null, 2)),
     ),
   );
-  if (kind === "table") return settings;
+  if (kind === "table") return [settings, h("div", {}, tablePanels(subject, region, kind))];
   if (subject.panels) return [...subject.panels(), settings];
   const names = [id, ...instances, ...outlines.filter(({ source }) => source === id).map((one) => one.id)];
   const own = (status?.resources ?? []).filter(

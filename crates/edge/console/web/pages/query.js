@@ -1,15 +1,16 @@
-// SQL on an Aurora cluster, through the Data API.
+// SQL on any database. The gateway runs it with the Data API's code.
 
-import { dataApi, list, rds, send } from "../aws.js";
+import { consoleSql, dataApi, list, rds, send } from "../aws.js";
 import { form, h, input } from "../dom.js";
 import { hint, listing, panel } from "../parts.js";
+import { may } from "../permissions.js";
 import { redraw } from "../state.js";
 import { taskButton } from "../task.js";
 import { sentence, t } from "../words.js";
 
 const ROWS_MAX = 1_000;
 
-/** @type {Map<string, {sql: string, answer?: any, problem?: string}>} The last statement on each cluster. */
+/** @type {Map<string, {sql: string, answer?: any, problem?: string}>} The last statement on each database. */
 const runs = new Map();
 
 /** @type {(field: any) => string} */
@@ -42,19 +43,17 @@ function result({ columnMetadata, records, numberOfRecordsUpdated }) {
 }
 
 /** @type {import("../kinds/kinds.js").Tab} */
-export function queryTab({ arn, described, login }, region) {
-  if (described.HttpEndpointEnabled !== "true") {
-    const enable = {
-      title: t("Turn on the Data API"),
-      note: t("No connection ends."),
-      calls: () => [rds("EnableHttpEndpoint", { ResourceArn: arn })],
-    };
-    return panel(
-      t("Query"),
-      hint(t("Queries go through the Data API, which is off for this cluster.")),
-      taskButton(region, enable),
-    );
-  }
+export function queryTab({ arn, described, login }, region, kind) {
+  const hasDataApi = described.HttpEndpointEnabled === "true";
+  const enable = {
+    title: t("Turn on the Data API"),
+    note: t("No connection ends."),
+    calls: () => [rds("EnableHttpEndpoint", { ResourceArn: arn })],
+  };
+  const offer = h("p", {}, kind === "aurora" && !hasDataApi && taskButton(region, enable));
+  const isDirect = may("quorate:RunQuery");
+  if (!isDirect && !(hasDataApi && may("rds-data:ExecuteStatement")))
+    return panel(t("Query"), hint(t("Queries need the permission quorate:RunQuery, or Aurora's Data API.")), offer);
   const run = runs.get(arn);
   const isRunning = () => runs.has(arn) && !runs.get(arn)?.answer && !runs.get(arn)?.problem;
   const submit = async (/** @type {Record<string, string>} */ values) => {
@@ -63,7 +62,12 @@ export function queryTab({ arn, described, login }, region) {
     redraw();
     const sent = send(
       region,
-      dataApi("ExecuteStatement", { ...values, resourceArn: arn, includeResultMetadata: true }),
+      (isDirect ? consoleSql : dataApi)("ExecuteStatement", {
+        ...values,
+        secretArn: values.password ? "" : values.secretArn,
+        resourceArn: arn,
+        includeResultMetadata: true,
+      }),
     );
     runs.set(arn, {
       sql: values.sql,
@@ -93,9 +97,13 @@ export function queryTab({ arn, described, login }, region) {
       input(t("ARN of the secret to log in with"), {
         name: "secretArn",
         value: login?.secret,
-        required: true,
-        size: 60,
+        required: !isDirect,
+        size: 40,
       }),
+      isDirect && [
+        input(t("Or a user"), { name: "username", value: login?.user }),
+        input(t("Password"), { name: "password", type: "password" }),
+      ],
     ),
     h("p", { class: "problem", role: "alert" }, run?.problem),
     h(
@@ -105,5 +113,6 @@ export function queryTab({ arn, described, login }, region) {
         hint(t("The Data API cannot return this type. Cast the column to text, or use a client from the Connect tab.")),
     ),
     h("div", {}, isRunning() && hint(t("Loading…")), run?.answer && result(run.answer)),
+    offer,
   );
 }

@@ -1,17 +1,20 @@
 // The list of all resources, and the page of one.
 
 import { list } from "../aws.js";
-import { button, h } from "../dom.js";
-import { openItems } from "../items.js";
+import { h } from "../dom.js";
 import { KINDS } from "../kinds/kinds.js";
 import { loaded } from "../loaded.js";
 import { badge, hint, listing, panel, resourceLink, row, tabs } from "../parts.js";
+import { may } from "../permissions.js";
 import { part, regionNames } from "../state.js";
 import { taskButton } from "../task.js";
 import { t } from "../words.js";
 import { backupsTab } from "./backups.js";
 import { changeTab } from "./change.js";
 import { connectTab } from "./connect.js";
+import { hotKeysTab } from "./hot-keys.js";
+import { insightsTab } from "./insights.js";
+import { itemsTab, partiqlTab } from "./items.js";
 import { logsTab } from "./logs.js";
 import { monitoringTab } from "./monitoring.js";
 import { overviewTab } from "./overview.js";
@@ -23,12 +26,16 @@ import { queryTab } from "./query.js";
 /** @type {Record<string, {title: string, draw: import("../kinds/kinds.js").Tab, when?: (subject: Subject, kind: string) => unknown}>} */
 const TABS = {
   overview: { title: t("Overview"), draw: overviewTab },
+  items: { title: t("Items"), draw: itemsTab, when: (_, kind) => kind === "table" },
+  partiql: { title: "PartiQL", draw: partiqlTab, when: (_, kind) => kind === "table" && may("dynamodb:PartiQLSelect") },
   connect: { title: t("Connect"), draw: connectTab },
-  query: { title: t("Query"), draw: queryTab, when: (_, kind) => kind === "aurora" },
+  query: { title: t("Query"), draw: queryTab, when: ({ login }) => login },
   backups: { title: t("Backups"), draw: backupsTab, when: ({ backups }) => backups },
   change: { title: t("Change"), draw: changeTab },
   parameters: { title: t("Parameters"), draw: parametersTab, when: ({ parameterGroup }) => parameterGroup },
   monitoring: { title: t("Monitoring"), draw: monitoringTab },
+  insights: { title: t("Performance"), draw: insightsTab, when: ({ instances }) => instances?.length },
+  keys: { title: t("Performance"), draw: hotKeysTab, when: (_, kind) => kind === "table" },
   logs: { title: t("Logs"), draw: logsTab, when: (_, kind) => kind !== "table" },
 };
 
@@ -87,7 +94,6 @@ export function resourcesView([region, kind, id, asked]) {
       h("h2", { class: "name" }, subject.id),
       badge(subject.status),
       h("div", { class: "grows" }, hint(`${KINDS[kind].title} · ${region}`)),
-      kind === "table" && button(t("Items"), () => openItems(region, id)),
       taskButton(region, { ...subject.remove, done: () => (location.hash = "resources") }, subject.id),
     );
     return [
