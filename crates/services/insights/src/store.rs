@@ -238,7 +238,8 @@ mod tests {
     #[test]
     fn format_1_is_read() {
         let load: Load = postcard::from_bytes(&[
-            1, 5, 1, 1, 9, 2, 1, 9, 1, b'w', 7, 1, b'u', 1, b'h', 1, b'd', 1, b'a', 1, 7, 1, b'x',
+            1, 5, 1, 0, 1, 9, 2, 1, 9, 1, b'w', 7, 1, b'u', 1, b'h', 1, b'd', 1, b'a', 1, b's', 1,
+            1, b'k', 1, 7, 1, b'x',
         ])
         .unwrap();
         assert_eq!(load.slots[&5].counts[&9], 2);
@@ -250,10 +251,12 @@ mod tests {
                 user: "u".into(),
                 host: "h".into(),
                 database: "d".into(),
-                application: "a".into()
+                application: "a".into(),
+                session_type: "s".into(),
+                item_key: vec!["k".into()]
             }
         );
-        assert_eq!(load.texts[&7], session_type: "client backend".into(), item_key: Vec::new(), "x");
+        assert_eq!(load.texts[&7], "x");
     }
 
     #[test]
