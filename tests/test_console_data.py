@@ -208,6 +208,6 @@ def test_the_pages_of_empty_resources_answer_while_a_zone_is_dead(page, region):
         go(page, "Resources", name)
         for title, text in tabs.items():
             go(page, title)
-            expect(page.get_by_role("main")).to_contain_text(re.compile(f"do not answer.*{text}"))
+            expect(page.get_by_role("main")).to_contain_text(re.compile(f"do not answer.*{text}", re.DOTALL))
     go(page, "Resources")
     region.zone("start", zone)
