@@ -146,6 +146,6 @@ def test_a_tables_policy_grants_and_denies_but_not_to_an_administrator(region, a
     assert "resource-based policy: statement 2" in denied(staff.api("dynamodb").scan, TableName="guarded")
     admin.scan(TableName="guarded")
     assert (
-        "cannot judge"
+        "cannot evaluate"
         in error_of(admin.put_resource_policy, ResourceArn=table, Policy=rules.replace("Leading", "Some"))[2]
     )

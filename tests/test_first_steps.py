@@ -145,7 +145,7 @@ def test_doctor_names_a_port_that_is_taken_and_changes_nothing(make_region):
 @pytest.mark.parametrize(
     ("change", "check", "level", "remedy"),
     [
-        ("mount -t tmpfs -o size=4m,mode=755 small {folder}", "disk", "problem", "Make room"),
+        ("mount -t tmpfs -o size=4m,mode=755 small {folder}", "disk", "problem", "Free up space"),
         ("mount -t tmpfs -o ro,mode=755 fixed {folder}", "data folder", "problem", "--data"),
         ("mount -t tmpfs -o mode=700 closed {folder}", "rights", "problem", "chmod o+x"),
         ("mount -t tmpfs empty /dev; mknod /dev/null c 1 3", "Aurora", "warning", "modprobe fuse"),

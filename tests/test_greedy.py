@@ -234,7 +234,7 @@ def test_clients_leave_the_disks_reserve_alone(small_disk, engine):
         leave_free(3 * RESERVE_MIB)
         with pytest.raises(database.ERRORS):
             database.ask(POSTGRES_SORT.format(1_000_000))
-        rds.wait_event("tight", "the host's disk has no room")
+        rds.wait_event("tight", "the host's disk has no space")
         database.wait("select count(*) from pg_ls_tmpdir()", 0)
 
     def refuses():

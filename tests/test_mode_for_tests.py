@@ -39,7 +39,7 @@ def refusal_to_start(region):
 
 @pytest.mark.parametrize("name", ["localhost", "eu-west-3", "us-east-1"])
 def test_any_key_token_and_region_will_do(region, name):
-    assert region.log.read_text().startswith("Mode for tests")
+    assert region.log.read_text().startswith("Test mode")
     session, url = boto3.Session("any", "thing", "token", name), region.env()["AWS_ENDPOINT_URL"]
     assert session.client("dynamodb", endpoint_url=url).list_tables()["TableNames"] == []
     assert session.client("rds", endpoint_url=url).describe_db_instances()["DBInstances"] == []

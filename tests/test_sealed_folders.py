@@ -96,7 +96,7 @@ def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
     caches.create_group("cache", replicas=0, AtRestEncryptionEnabled=True)
     clusters.create("cluster", StorageEncrypted=True)
     rds.wait_available("open")
-    until(lambda: region.run("status").stdout.count("are not sealed") == 3, 20, "the status names all three")
+    until(lambda: region.run("status").stdout.count("are not encrypted") == 3, 20, "the status names all three")
     findings = json.loads(region.run("doctor", "--json", check=False).stdout)
     assert [one["level"] for one in findings if "tune2fs -O encrypt" in one["found"]] == ["warning"] * 3
 
@@ -105,7 +105,7 @@ def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
     region.start()
     region.run("wait", "--timeout", 120, within=140)
     for events in (rds.events("open"), caches.events("cache"), clusters.events("cluster")):
-        assert sum("are not sealed" in event and "tune2fs" in event for event in events) == 1
+        assert sum("are not encrypted" in event and "tune2fs" in event for event in events) == 1
     for code, _, sentence in (
         error_of(rds.ask_create, identifier="refused", StorageEncrypted=True),
         error_of(clusters.create, cluster="refused", StorageEncrypted=True),
@@ -114,4 +114,4 @@ def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
         assert code == "InvalidParameterCombination" and "require_sealed_storage" in sentence
     caches.create_group("plain", replicas=0)
     caches.delete_group("cache")
-    until(lambda: region.run("status").stdout.count("are not sealed") == 2, 20, "a deleted resource has no warning")
+    until(lambda: region.run("status").stdout.count("are not encrypted") == 2, 20, "a deleted resource has no warning")

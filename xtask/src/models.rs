@@ -84,7 +84,8 @@ fn generate(choices: &Choices, data: &Path) -> Result<String> {
                 .find(|model| model["operations"][name].is_object())
                 .with_context(|| format!("no operation {name}"))?;
             let input = shape(model, &model["operations"][name]["input"]);
-            let (mut shown, mut hidden) = (Vec::new(), Vec::new());
+            let mut shown = Vec::new();
+            let mut hidden = Vec::new();
             for (member, reference) in input["members"].as_object().into_iter().flatten() {
                 types
                     .entry(member)
@@ -171,7 +172,8 @@ fn rust_type(model: &Value, member: &str, reference: &Value) -> &'static str {
 
 /// Whether any part of a member is marked as sensitive, or is binary.
 fn is_sensitive(model: &Value, reference: &Value) -> bool {
-    let (mut waiting, mut seen) = (vec![reference], BTreeSet::new());
+    let mut waiting = vec![reference];
+    let mut seen = BTreeSet::new();
     while let Some(reference) = waiting.pop() {
         let own = shape(model, reference);
         if own["sensitive"] == true || own["type"] == "blob" {
@@ -191,7 +193,8 @@ fn is_sensitive(model: &Value, reference: &Value) -> bool {
 }
 
 fn wrapped(text: &str) -> String {
-    let (mut lines, mut line) = (String::new(), String::from("   "));
+    let mut lines = String::new();
+    let mut line = String::from("   ");
     for word in text.split(' ') {
         if line.len() + word.len() >= WIDTH {
             lines += &(line + "\n");

@@ -84,7 +84,8 @@ async fn main() -> anyhow::Result<()> {
             client.run(&arguments, at as u64, begin, end).await
         });
     }
-    let (mut micros, mut failed) = (Vec::new(), 0);
+    let mut micros = Vec::new();
+    let mut failed = 0;
     while let Some(joined) = clients.join_next().await {
         let (of_client, failures) = joined??;
         micros.extend(of_client);
@@ -142,7 +143,8 @@ impl Client {
         begin: Instant,
         end: Instant,
     ) -> anyhow::Result<(Vec<u32>, u64)> {
-        let (mut micros, mut failed) = (Vec::new(), 0);
+        let mut micros = Vec::new();
+        let mut failed = 0;
         let mut next = client;
         let started = tokio::time::Instant::now();
         loop {

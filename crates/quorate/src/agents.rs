@@ -127,7 +127,9 @@ fn enable_limits(folder: &Path) {
 pub(crate) fn rds_agent(
     parts: &AgentParts<'_>,
 ) -> anyhow::Result<Arc<quorate_rds::agent::AgentHost>> {
-    let (config, own, engines) = (parts.config, parts.own, parts.engines);
+    let config = parts.config;
+    let own = parts.own;
+    let engines = parts.engines;
     enable_limits(parts.folder);
     let agent = quorate_rds::agent::AgentConfig {
         node: own.info.id.clone(),
@@ -180,7 +182,9 @@ pub(crate) fn aurora_agent(
         overlay_bytes_max: config.aurora_overlay_bytes,
         drain_time: Duration::from_millis(config.aurora_drain_ms),
     };
-    let (rds, segments, caller) = (rds.clone(), segments.clone(), own.caller.clone());
+    let rds = rds.clone();
+    let segments = segments.clone();
+    let caller = own.caller.clone();
     let host = quorate_aurora::agent::AuroraHost::new(agent, rds, segments, caller, archive);
     Arc::new(host)
 }
@@ -189,7 +193,9 @@ pub(crate) fn aurora_agent(
 pub(crate) fn cache_agent(
     parts: &AgentParts<'_>,
 ) -> anyhow::Result<Arc<quorate_elasticache::agent::AgentHost>> {
-    let (config, own, engines) = (parts.config, parts.own, parts.engines);
+    let config = parts.config;
+    let own = parts.own;
+    let engines = parts.engines;
     let agent = quorate_elasticache::agent::AgentConfig {
         node: own.info.id.clone(),
         engine_ip: own.info.address.ip(),

@@ -12,7 +12,7 @@ use quorate_installation::reach::GatewayRegion;
 use quorate_rds::clusters::backup as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
-use quorate_rds::model::{Instance, InstanceBackup, Snapshot, name_told};
+use quorate_rds::model::{Instance, InstanceBackup, Snapshot, reported_name};
 
 #[derive(Serialize)]
 pub(crate) struct BackupRow {
@@ -91,7 +91,8 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
 
 /// The automated backups of instances, clusters and tables.
 pub(crate) async fn rows(region: &GatewayRegion) -> anyhow::Result<Vec<BackupRow>> {
-    let (now, mut rows) = (UnixMillis::now(), Vec::new());
+    let now = UnixMillis::now();
+    let mut rows = Vec::new();
     let catalog = region.remote.catalog();
     let snapshots: Vec<Stored<Snapshot>> = catalog.list().await?;
     for Stored { id, record, .. } in catalog.list::<Instance>().await? {
@@ -106,7 +107,7 @@ pub(crate) async fn rows(region: &GatewayRegion) -> anyhow::Result<Vec<BackupRow
             failure: log.trial.and_then(|trial| trial.failure),
             ..BackupRow::new(
                 region.name(),
-                name_told(&id).to_owned(),
+                reported_name(&id).to_owned(),
                 record.settings.engine,
                 &stretches,
             )

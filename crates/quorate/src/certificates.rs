@@ -64,7 +64,9 @@ pub(crate) async fn renew(
 ) {
     let mut patience = PATIENCE;
     loop {
-        let (began, mut signers, mut has_warned) = (Instant::now(), &regions[..1], false);
+        let began = Instant::now();
+        let mut signers = &regions[..1];
+        let mut has_warned = false;
         while let Err(error) = fetch(signers, &names, &door).await {
             if began.elapsed() > patience && !has_warned {
                 tracing::warn!(%error, "no node of the first region signs a certificate for the API");

@@ -5,9 +5,9 @@ use std::path::Path;
 use anyhow::Context;
 
 use quorate_archive::ArchiveConfig;
-use quorate_engines::fscrypt::{Sealing, sealing_of};
+use quorate_engines::fscrypt::{FolderEncryption, encryption_of};
 use quorate_engines::guard::GuardProgram;
-use quorate_engines::{Confinement, EngineAccount, Means};
+use quorate_engines::{Confinement, EngineAccount, Mechanisms};
 use quorate_installation::config::Config;
 use quorate_installation::data_key::KeySource;
 use quorate_installation::layout::Layout;
@@ -35,17 +35,17 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
             hidden.push(key.clone());
         }
     }
-    let means = account.confine(Confinement {
-        means: Means::probe(&GuardProgram::own())
+    let mechanisms = account.confine(Confinement {
+        mechanisms: Mechanisms::probe(&GuardProgram::own())
             .context("cannot find out how to confine engines")?,
         node,
         readable: config.engine_read_paths.clone(),
         hidden,
     });
-    tracing::info!(?means, gaps = ?means.gaps(), "the confinement of engines");
+    tracing::info!(?mechanisms, gaps = ?mechanisms.gaps(), "the confinement of engines");
     if let Err(error) = std::fs::write(
         Layout::confinement_note(folder),
-        serde_json::to_vec(&means)?,
+        serde_json::to_vec(&mechanisms)?,
     ) {
         tracing::warn!(%error, "the doctor will not know how engines are confined");
     }
@@ -55,5 +55,8 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
 /// Whether the node in `folder` must seal the files of encrypted resources, and is not known to be able to.
 pub(crate) fn refuses_encrypted(folder: &Path, config: &Config) -> bool {
     config.require_sealed_storage
-        && !matches!(sealing_of(folder), Ok(Sealing::Plain | Sealing::Sealed))
+        && !matches!(
+            encryption_of(folder),
+            Ok(FolderEncryption::Plain | FolderEncryption::Encrypted)
+        )
 }

@@ -26,9 +26,9 @@ const SET_ASIDE: &str = ".damaged-";
 const SUBJECT: &str = "damage";
 /// Nodes that restart more often than they scrub must still get to it.
 const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+const POLL_EVERY: Duration = Duration::from_secs(3);
 /// A node that has just returned is alive some seconds before it votes again.
-const WHOLE_LOOKS_MIN: u32 = 3;
+const WHOLE_POLLS_MIN: u32 = 3;
 /// How long a node whose log has stopped looks for the cause.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
@@ -151,7 +151,7 @@ pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
                 "A damaged copy was set aside. Remove {folder} once `quorate wait` returns."
             )),
         );
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
     lease.warn("set aside", None);
 }
@@ -183,11 +183,11 @@ pub(crate) async fn watch(
 async fn await_turn(own: &Own) {
     let remote = Remote::follow(voters(&own.identity.map), own.caller.clone());
     let surveyor = Surveyor::new(remote.catalog(), own.caller.clone());
-    let mut looks = 0;
-    while looks < WHOLE_LOOKS_MIN {
-        tokio::time::sleep(LOOK_EVERY).await;
-        looks = if is_turn(&own.info.id, &remote, &surveyor).await {
-            looks + 1
+    let mut polls = 0;
+    while polls < WHOLE_POLLS_MIN {
+        tokio::time::sleep(POLL_EVERY).await;
+        polls = if is_turn(&own.info.id, &remote, &surveyor).await {
+            polls + 1
         } else {
             0
         };

@@ -16,12 +16,12 @@ use quorate_installation::config::Config;
 use quorate_mysql::{Flavour, MysqlInstall, find_mysql};
 use quorate_postgres::{PostgresInstall, find_postgres};
 use quorate_rds::agent as rds;
-use quorate_rds::catalogue::{Program, version_key};
+use quorate_rds::offerings::{Program, version_key};
 
 use crate::confinement::engine_account;
 
 /// Time between two looks at what was added.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// An engine that was found.
 #[derive(Debug)]
@@ -177,7 +177,8 @@ impl HostEngines {
 
     /// Every engine that this host's nodes run.
     pub(crate) fn all(&self, added: &[AddedEngine]) -> anyhow::Result<Vec<Found>> {
-        let (databases, caches) = (self.databases(added)?, self.caches(added)?);
+        let databases = self.databases(added)?;
+        let caches = self.caches(added)?;
         Ok(all_of(&databases, &caches))
     }
 
@@ -294,7 +295,7 @@ pub(crate) async fn follow_engines(
     caches: Arc<elasticache::AgentHost>,
 ) {
     loop {
-        next_tick(LOOK_EVERY).await;
+        next_tick(POLL_EVERY).await;
         let looking = engines.clone();
         let now = match blocking(move || looking.store.list()).await {
             Ok(now) if now == engines.known => continue,
@@ -304,11 +305,12 @@ pub(crate) async fn follow_engines(
                 continue;
             }
         };
-        let (looking, added) = (engines.clone(), now.clone());
-        let looked =
+        let looking = engines.clone();
+        let added = now.clone();
+        let polled =
             blocking(move || anyhow::Ok((looking.databases(&added)?, looking.caches(&added)?)));
         let told = async {
-            let (its_databases, its_caches) = looked.await?;
+            let (its_databases, its_caches) = polled.await?;
             databases.take_installs(its_databases).await?;
             caches.take_installs(its_caches).await?;
             anyhow::Ok(())
@@ -323,9 +325,9 @@ pub(crate) async fn follow_engines(
     }
 }
 
-async fn blocking<T: Send + 'static>(look: impl FnOnce() -> T + Send + 'static) -> T {
-    let looked = tokio::task::spawn_blocking(look).await;
-    looked.expect("looking at engines does not panic")
+async fn blocking<T: Send + 'static>(poll: impl FnOnce() -> T + Send + 'static) -> T {
+    let polled = tokio::task::spawn_blocking(poll).await;
+    polled.expect("looking at engines does not panic")
 }
 
 /// The engines that were found; where there are none the node runs all the same, and says so.

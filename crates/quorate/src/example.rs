@@ -26,7 +26,7 @@ const ORDERS: [(&str, &str, &str, &str); 4] = [
     ("c-300", "2025-03-02", "headphones", "120.00"),
 ];
 const ACTIVE_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// Asks for each resource, and says what became of it. The engines start afterwards.
 pub(crate) async fn fill(api: &ApiClient) -> String {
@@ -121,7 +121,7 @@ async fn table(api: &ApiClient) -> anyhow::Result<()> {
     let active = async {
         let describe = || api.dynamodb("DescribeTable", json!({"TableName": TABLE}));
         while describe().await?["Table"]["TableStatus"] != "ACTIVE" {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         anyhow::Ok(())
     };

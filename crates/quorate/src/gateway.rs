@@ -7,7 +7,7 @@ use anyhow::Context;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use quorate_cloudwatch::History;
+use quorate_cloudwatch::MetricHistory;
 use quorate_console::{Console, ConsoleConfig};
 use quorate_control::{EndpointPorts, Links, follow_directory};
 use quorate_data_api::DataService;
@@ -46,7 +46,7 @@ struct Services {
     rds: Vec<RdsRegion>,
     caches: Vec<ElastiCacheRegion>,
     dynamodb: Vec<DynamoDbRegion>,
-    histories: Vec<(GatewayRegion, Arc<History>)>,
+    histories: Vec<(GatewayRegion, Arc<MetricHistory>)>,
 }
 
 impl Services {
@@ -61,7 +61,8 @@ impl Services {
             .serves("ec2")
             .then(|| forwarder.clone() as Arc<dyn SubnetSource>);
         let nearest_versions = config.nearest_versions || config.is_for_tests;
-        let (name, zones) = (region.name().clone(), region.identity.map.zones());
+        let name = region.name().clone();
+        let zones = region.identity.map.zones();
         let catalog = region.remote.catalog();
         let routes = Arc::new(Routes::new(catalog.view().clone()));
         let calls = PartitionCalls::new(region.caller.clone(), routes);
@@ -175,7 +176,8 @@ impl Door {
         config: &Config,
         stop: &CancellationToken,
     ) -> anyhow::Result<(Door, JoinHandle<()>)> {
-        let (defaults, switch) = (FrontDoorConfig::default(), Arc::new(Switch::default()));
+        let defaults = FrontDoorConfig::default();
+        let switch = Arc::new(Switch::default());
         let max = ConnectionsMax::find(defaults.connections_max)?;
         let settings = FrontDoorConfig {
             listen: config.api,
@@ -249,9 +251,10 @@ fn follow(
     );
 }
 
-fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<History>)]) {
+fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<MetricHistory>)]) {
     for (region, history) in histories {
-        let (name, surveyor) = (region.name().clone(), region.surveyor());
+        let name = region.name().clone();
+        let surveyor = region.surveyor();
         let follows = metrics.clone();
         tokio::spawn(follows.follow(name, region.remote.clone(), surveyor, history.clone()));
     }

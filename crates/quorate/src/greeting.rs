@@ -16,7 +16,8 @@ pub(crate) fn of_running(
     api: SocketAddr,
 ) -> String {
     let names: Vec<&str> = regions.iter().map(RegionName::as_str).collect();
-    let (quorate, data) = (program(), data_option(layout));
+    let quorate = program();
+    let data = data_option(layout);
     let mut steps = vec![
         (
             format!("eval \"$({quorate} env{data})\""),
@@ -76,7 +77,8 @@ pub(crate) fn of_running(
 
 /// The greeting of a host on which nothing runs.
 pub(crate) fn of_stopped(layout: &Layout, config: &Config) -> String {
-    let (quorate, data) = (program(), data_option(layout));
+    let quorate = program();
+    let data = data_option(layout);
     format!(
         "{}Quorate does not run. Start a region with `{quorate} up{data}`. `{quorate} doctor{data}` checks this machine.",
         lacks(layout, config)

@@ -9,19 +9,19 @@ use quorate_elasticache::model::Event as CacheEvent;
 use quorate_installation::reach::GatewayRegion;
 use quorate_rds::model::{Event, EventCategory};
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_EVERY: Duration = Duration::from_secs(2);
 
 /// Logs what happens in a region from now on.
 pub(crate) async fn follow(region: GatewayRegion) {
-    let (name, view, since) = (
-        region.name(),
-        region.remote.catalog().view().clone(),
-        UnixMillis::now(),
-    );
-    let (mut down, mut has_leader) = (BTreeSet::<NodeId>::new(), true);
-    let (mut logged, mut revision) = (BTreeMap::new(), None);
+    let name = region.name();
+    let view = region.remote.catalog().view().clone();
+    let since = UnixMillis::now();
+    let mut down = BTreeSet::<NodeId>::new();
+    let mut has_leader = true;
+    let mut logged = BTreeMap::new();
+    let mut revision = None;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
         let heard = region.remote.sessions().await;
         match (&heard, std::mem::replace(&mut has_leader, heard.is_ok())) {
             (Err(error), true) => {

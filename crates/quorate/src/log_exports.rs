@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_cloudwatch::History;
+use quorate_cloudwatch::MetricHistory;
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_delivery::{LogEntries, LogExport, LogJobs, LogSource, LogTarget};
 use quorate_elasticache::agent::{CacheLog, CacheLogs};
@@ -59,7 +59,7 @@ pub(crate) fn route(databases: Arc<AgentHost>, caches: CacheLogs, router: &mut R
     });
 }
 
-pub(crate) fn start(regions: &[(GatewayRegion, Arc<History>)], clients: &[Client]) {
+pub(crate) fn start(regions: &[(GatewayRegion, Arc<MetricHistory>)], clients: &[Client]) {
     for ((region, history), client) in regions.iter().zip(clients) {
         let jobs = LogJobs {
             catalog: region.remote.catalog(),

@@ -14,7 +14,7 @@ use quorate_engines::logs::EngineLog;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::model::{Instance, name_told};
+use quorate_rds::model::{Instance, reported_name};
 
 /// How much of a log's end is looked at for its last lines.
 const TAIL_BYTES_MAX: u64 = 4 << 20;
@@ -48,7 +48,7 @@ pub(crate) async fn find(
             let instances = catalog.list::<Instance>().await?;
             let is_meant = |stored: &&Stored<Instance>| {
                 let form = stored.record.cluster.as_ref();
-                name_told(&stored.id) == id || form.is_some_and(|f| f.zone_of(&id).is_some())
+                reported_name(&stored.id) == id || form.is_some_and(|f| f.zone_of(&id).is_some())
             };
             let Some(stored) = instances.iter().find(is_meant) else {
                 continue;

@@ -63,6 +63,7 @@ fn main() -> ExitCode {
     // The guard of an engine is this program too: it must start before any thread exists.
     let mut args = std::env::args_os().skip(1);
     let first = args.next().unwrap_or_default();
+    name_process(&first);
     if first == "guard" {
         return quorate_engines::guard::main(args);
     }
@@ -70,4 +71,17 @@ fn main() -> ExitCode {
         return volume_mount::main();
     }
     cli::run()
+}
+
+/// Children are started as `/proc/self/exe`, which survives an upgrade. `top` would show them as `exe`.
+fn name_process(command: &std::ffi::OsStr) {
+    let name = match command.to_str() {
+        Some("node") => c"quorate-node",
+        Some("guard") => c"quorate-guard",
+        Some(quorate_aurora::mount::MOUNT_COMMAND) => c"quorate-mount",
+        _ => c"quorate",
+    };
+    if let Err(error) = nix::sys::prctl::set_name(name) {
+        eprintln!("quorate: the process keeps its name: {error}");
+    }
 }

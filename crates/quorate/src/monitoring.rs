@@ -8,7 +8,7 @@ use quorate_rds::events::ResourceOwner;
 use tokio::task::JoinSet;
 
 use quorate_autoscaling::{AutoScalingService, ScalingRegion, WithReplicaScaling};
-use quorate_cloudwatch::{CloudWatchService, History, Keeper, WatchRegion};
+use quorate_cloudwatch::{CloudWatchService, MetricHistory, MetricReplica, WatchRegion};
 use quorate_gateway::forward::Forwarder;
 use quorate_installation::config::Config;
 use quorate_installation::reach::GatewayRegion;
@@ -27,20 +27,19 @@ pub(crate) fn of_node(
     router: &mut Router,
     tasks: &mut JoinSet<()>,
 ) -> Option<impl Future<Output = ()> + use<>> {
-    let (own, mut voters) = (
-        parts.own,
-        Vec::from_iter(parts.own.identity.map.voters().cloned()),
-    );
+    let own = parts.own;
+    let mut voters = Vec::from_iter(parts.own.identity.map.voters().cloned());
     tasks.spawn(
-        History::new(parts.recorder.clone(), voters.clone(), own.caller.clone()).send_samples(),
+        MetricHistory::new(parts.recorder.clone(), voters.clone(), own.caller.clone())
+            .send_samples(),
     );
     voters.retain(|voter| voter.id != own.info.id);
-    let keeper = own
+    let replica = own
         .info
         .voter
-        .then(|| Keeper::new(parts.folder.join("metrics"), router))?;
+        .then(|| MetricReplica::new(parts.folder.join("metrics"), router))?;
     let minute_s = parts.config.scaling_minute_s;
-    let metrics = keeper.run(voters, own.caller.clone(), minute_s);
+    let metrics = replica.run(voters, own.caller.clone(), minute_s);
     let samples = HistoryCopy::new(parts.folder.join("insights"), own.cipher.clone(), router).run(
         insights_on_node(parts),
         own.info.id.clone(),
@@ -52,7 +51,7 @@ pub(crate) fn of_node(
 }
 
 /// A gateway's way to a region's history, with the tasks that feed it.
-pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<History> {
+pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<MetricHistory> {
     let recorder = Recorder::new(config.scaling_minute_s);
     tokio::spawn(record_status(
         ResourceOwner {
@@ -63,7 +62,7 @@ pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<History
         region.surveyor(),
         recorder.clone(),
     ));
-    let history = History::new(
+    let history = MetricHistory::new(
         recorder,
         region.identity.map.voters().cloned().collect(),
         region.caller.clone(),
@@ -75,7 +74,7 @@ pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<History
 /// Adds CloudWatch and auto scaling above a gateway's other services.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn Service>>,
-    regions: &[(GatewayRegion, Arc<History>)],
+    regions: &[(GatewayRegion, Arc<MetricHistory>)],
     config: &Config,
     forwarder: &Arc<Forwarder>,
 ) -> anyhow::Result<()> {
@@ -145,7 +144,7 @@ pub(crate) fn insights_on_node(parts: &AgentParts<'_>) -> InsightsRegion {
 }
 
 /// A gateway's counts of DynamoDB's requests, with the tasks that store them.
-pub(crate) fn table_usage(region: &GatewayRegion, history: &History) -> Arc<Usage> {
+pub(crate) fn table_usage(region: &GatewayRegion, history: &MetricHistory) -> Arc<Usage> {
     let usage = Arc::new(Usage::default());
     tokio::spawn(usage.clone().report(
         region.remote.catalog().view().clone(),

@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::UnixMillis;
+use quorate_cipher::Cipher;
 use quorate_consensus::{GroupConfig, Voter};
 use quorate_control::{
     Catalog, HealthCheck, Lease, Links, NodeRecord, Remote, Replica, Txn, View, follow_directory,
@@ -22,10 +23,9 @@ use quorate_installation::reach::{keep_directory, voters};
 use quorate_metrics::Recorder;
 use quorate_rds::events::ResourceOwner;
 use quorate_rds::regions::Envoy;
-use quorate_recovery::{Keeper, RegionKeys, scrub_archive, seal_old_backups};
+use quorate_recovery::{CatalogArchiver, RegionKeys, encrypt_old_backups, scrub_archive};
 use quorate_region::transport::{Caller, Router, RpcServer};
 use quorate_region::{Identity, NodeInfo, PeerRole};
-use quorate_seal::Cipher;
 use quorate_views::doctor::tell_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
@@ -36,7 +36,7 @@ use crate::archive_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
 use crate::damage::{self, Store};
 use crate::engines::HostEngines;
-use crate::old_data::seal_old_data;
+use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
 use crate::shutdown::NodeStop;
 
@@ -53,7 +53,7 @@ pub(crate) struct Own {
     voters: Vec<Voter>,
     /// Seals its stores.
     pub(crate) cipher: Cipher,
-    data_key: quorate_seal::Key,
+    data_key: quorate_cipher::Key,
     pub(crate) caller: Arc<Caller>,
 }
 
@@ -127,7 +127,8 @@ impl Own {
     /// Opens the segments of volumes on this node.
     async fn open_segments(&self, folder: &Path) -> anyhow::Result<Arc<SegmentHost>> {
         let open = async |folder: PathBuf| {
-            let (id, caller) = (self.info.id.clone(), self.caller.clone());
+            let id = self.info.id.clone();
+            let caller = self.caller.clone();
             let options = Options {
                 cipher: self.cipher.clone(),
                 ..Options::default()
@@ -152,7 +153,8 @@ impl Own {
             address: self.info.address,
         };
         let open = async |raft: PathBuf| {
-            let (voters, caller) = (self.voters.clone(), self.caller.clone());
+            let voters = self.voters.clone();
+            let caller = self.caller.clone();
             let group = GroupConfig {
                 cipher: self.cipher.clone(),
                 had_log: !Store::Catalog.set_aside(folder)?.is_empty(),
@@ -225,7 +227,7 @@ pub(crate) async fn run(
     let has_time = CancellationToken::new();
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
 
-    tasks.spawn(seal_old_data(
+    tasks.spawn(encrypt_old_data(
         folder.clone(),
         segments.clone(),
         lease.clone(),
@@ -309,7 +311,9 @@ fn spawn_upkeep(
     quorate_region::api_certificate::route(own.identity.clone(), router);
 
     let mut tasks = JoinSet::new();
-    let (id, voters, caller) = (own.info.id.clone(), own.voters.clone(), own.caller.clone());
+    let id = own.info.id.clone();
+    let voters = own.voters.clone();
+    let caller = own.caller.clone();
     tasks.spawn(follow_directory(
         catalog.view().clone(),
         caller.directory().clone(),
@@ -335,16 +339,16 @@ fn spawn_upkeep(
         tasks.spawn(after(has_time, upkeep));
     }
     if let Some(archive) = parts.archive {
-        let keeper = Keeper::new(
+        let archiver = CatalogArchiver::new(
             &own.identity,
             catalog.clone(),
             replica.cloned(),
             archive.clone(),
         );
-        keeper.route(router);
-        tasks.spawn(after(has_time, keeper.run(lease.clone())));
+        archiver.route(router);
+        tasks.spawn(after(has_time, archiver.run(lease.clone())));
         if let Some(voter) = replica.cloned() {
-            tasks.spawn(seal_old_backups(
+            tasks.spawn(encrypt_old_backups(
                 archive.clone(),
                 voter.clone(),
                 lease.clone(),
@@ -379,8 +383,11 @@ fn decide(
     tables: &Arc<PartitionHost>,
     stop: &NodeStop,
 ) -> impl Future<Output = ()> + use<> {
-    let (replica, tables, stop) = (replica.clone(), tables.clone(), stop.clone());
-    let (config, archive) = (parts.config.clone(), parts.archive.cloned());
+    let replica = replica.clone();
+    let tables = tables.clone();
+    let stop = stop.clone();
+    let config = parts.config.clone();
+    let archive = parts.archive.cloned();
     let owner = parts.own.owner(&config);
     let envoy = Envoy {
         catalog: parts.catalog.clone(),
@@ -401,7 +408,9 @@ fn decide(
 
 /// Renews the node's session for as long as it is polled.
 fn keep_session(own: &Own, lease: Lease, view: View) -> impl Future<Output = ()> + use<> {
-    let (id, voters, caller) = (own.info.id.clone(), own.voters.clone(), own.caller.clone());
+    let id = own.info.id.clone();
+    let voters = own.voters.clone();
+    let caller = own.caller.clone();
     async move { lease.keep(id, voters, caller, view).await }
 }
 

@@ -5,28 +5,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::Lease;
-use quorate_journal::sealed::OldValues;
+use quorate_journal::encrypted::OldValues;
 use quorate_volume::SegmentHost;
 
 const SUBJECT: &str = "unsealed data";
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 
 /// Returns once all is sealed. Until then the node's session carries a warning.
-pub(crate) async fn seal_old_data(node: PathBuf, segments: Arc<SegmentHost>, lease: Lease) {
+pub(crate) async fn encrypt_old_data(node: PathBuf, segments: Arc<SegmentHost>, lease: Lease) {
     loop {
-        let (databases, store) = (OldValues::below(&node), segments.store_with_old_data());
+        let databases = OldValues::below(&node);
+        let store = segments.store_with_old_data();
         if databases.is_empty() && store.is_none() {
             return lease.warn(SUBJECT, None);
         }
         lease.warn(
             SUBJECT,
             Some(String::from(
-                "The data of an older release is being sealed.",
+                "The data of an older release is being encrypted.",
             )),
         );
         let work = move || {
-            databases.iter().try_for_each(OldValues::seal)?;
-            anyhow::Ok(store.map_or(Ok(()), |store| store.seal_old_data())?)
+            databases.iter().try_for_each(OldValues::encrypt)?;
+            anyhow::Ok(store.map_or(Ok(()), |store| store.encrypt_old_data())?)
         };
         // A thread of its own, which a node that stops does not wait for.
         let (done, result) = tokio::sync::oneshot::channel();
@@ -35,7 +36,7 @@ pub(crate) async fn seal_old_data(node: PathBuf, segments: Arc<SegmentHost>, lea
             lease.warn(
                 SUBJECT,
                 Some(format!(
-                    "The data of an older release is not sealed yet: {}.",
+                    "The data of an older release is not encrypted yet: {}.",
                     why.root_cause()
                 )),
             );

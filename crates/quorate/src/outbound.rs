@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::Response;
 use quorate_base::Boxed;
 use quorate_cloudformation::{CloudFormationService, StackRegion};
-use quorate_cloudwatch::History;
+use quorate_cloudwatch::MetricHistory;
 use quorate_control::{CatalogError, View};
 use quorate_delivery::{DeliveryRegion, KinesisDestination, MappingService};
 use quorate_gateway::forward::Forwarder;
@@ -167,7 +167,7 @@ fn destinations(view: &View) -> Result<Vec<KinesisDestination>, CatalogError> {
 /// Adds them above a gateway's other services, and returns a client for each region.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn Service>>,
-    regions: &[(GatewayRegion, Arc<History>)],
+    regions: &[(GatewayRegion, Arc<MetricHistory>)],
     config: &Config,
     gate: &Arc<Gate>,
     forwarder: &Arc<Forwarder>,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_base::{Boxed, RegionName};
-use quorate_cloudwatch::History;
+use quorate_cloudwatch::MetricHistory;
 use quorate_control::{gateway_names, key_of};
 use quorate_gateway::front_door::DoorTls;
 use quorate_gateway::relay::{Relay, Terminator};
@@ -109,7 +109,8 @@ impl GatewayServices for Services {
     }
 
     fn endpoint_names(&self) -> Vec<String> {
-        let (own, address) = (self.config.api_names(), self.config.endpoint_address);
+        let own = self.config.api_names();
+        let address = self.config.endpoint_address;
         let all = gateway_names(self.region.remote.catalog().view(), &own, address);
         all.inspect_err(
             |error| tracing::error!(%error, "the other hosts' addresses cannot be read"),
@@ -147,7 +148,7 @@ fn connector(root_pem: &str) -> anyhow::Result<TlsConnector> {
 
 /// Runs the proxies of these regions behind the relay's listeners.
 pub(crate) fn start(
-    regions: &[(GatewayRegion, Arc<History>)],
+    regions: &[(GatewayRegion, Arc<MetricHistory>)],
     clients: &[Client],
     config: &Config,
     gate: &Arc<Gate>,

@@ -65,7 +65,8 @@ pub(crate) fn of_region(is_passing: bool) -> anyhow::Result<CancellationToken> {
 /// When a node stops: by a signal, or, with a parent, by what comes through standard input.
 pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeStop> {
     let stop = NodeStop::default();
-    let (signalled, stopped) = (on_signals()?, stop.clone());
+    let signalled = on_signals()?;
+    let stopped = stop.clone();
     tokio::spawn(async move {
         signalled.cancelled().await;
         stopped.everything();

@@ -5,18 +5,18 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     ("quorate-base", &[]),
     ("quorate-wire", &["quorate-policy", "quorate-base"]),
     ("quorate-region", &["quorate-base"]),
-    ("quorate-journal", &["quorate-seal"]),
-    ("quorate-seal", &[]),
+    ("quorate-journal", &["quorate-cipher"]),
+    ("quorate-cipher", &[]),
     (
         "quorate-consensus",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-base",
             "quorate-region",
             "quorate-journal",
         ],
     ),
-    ("quorate-archive", &["quorate-seal"]),
+    ("quorate-archive", &["quorate-cipher"]),
     ("quorate-backup", &["quorate-base"]),
     ("quorate-engines", &["quorate-base"]),
     ("quorate-postgres", &["quorate-base", "quorate-engines"]),
@@ -27,7 +27,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-volume",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-base",
             "quorate-region",
             "quorate-journal",
@@ -35,7 +35,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     ),
     (
         "quorate-volume-fs",
-        &["quorate-seal", "quorate-base", "quorate-volume"],
+        &["quorate-cipher", "quorate-base", "quorate-volume"],
     ),
     ("quorate-dynamo-lang", &[]),
     ("quorate-dynamo-files", &["quorate-dynamo-lang"]),
@@ -45,13 +45,13 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     ),
     (
         "quorate-dynamo-store",
-        &["quorate-seal", "quorate-journal", "quorate-dynamo-lang"],
+        &["quorate-cipher", "quorate-journal", "quorate-dynamo-lang"],
     ),
     (
         "quorate-control",
         &[
             "quorate-wire",
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-base",
             "quorate-region",
             "quorate-consensus",
@@ -60,7 +60,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-neighbours",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-base",
             "quorate-region",
             "quorate-control",
@@ -72,7 +72,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
         &[
             "quorate-base",
             "quorate-wire",
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-control",
         ],
     ),
@@ -89,7 +89,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
         "quorate-rds",
         &[
             "quorate-secrets",
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-folders",
             "quorate-metrics",
             "quorate-neighbours",
@@ -110,7 +110,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-aurora",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-folders",
             "quorate-metrics",
             "quorate-base",
@@ -129,7 +129,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-dynamodb",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-metrics",
             "quorate-neighbours",
             "quorate-base",
@@ -256,7 +256,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
             "quorate-wire",
             "quorate-region",
             "quorate-metrics",
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-control",
             "quorate-engines",
             "quorate-rds",
@@ -309,7 +309,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-global-simulator",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-base",
             "quorate-dynamo-global",
             "quorate-dynamo-lang",
@@ -322,7 +322,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
     (
         "quorate-installation",
         &[
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-iam",
             "quorate-consensus",
             "quorate-base",
@@ -342,7 +342,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
         "quorate-recovery",
         &[
             "quorate-base",
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-region",
             "quorate-consensus",
             "quorate-control",
@@ -401,7 +401,7 @@ pub(super) const EDGES: &[(&str, &[&str])] = &[
             "quorate-sdk",
             "quorate-tagging",
             "quorate-secrets",
-            "quorate-seal",
+            "quorate-cipher",
             "quorate-cloudtrail",
             "quorate-iam",
             "quorate-autoscaling",

@@ -1,4 +1,4 @@
-//! Which files may ask what engine they have. All others call a trait, or ask for a fact in `catalogue/programs.rs`.
+//! Which files may ask what engine they have. All others call a trait, or ask for a fact in `offerings/programs.rs`.
 
 use super::report::Report;
 use super::tree::Tree;
@@ -26,9 +26,9 @@ const CHOOSERS: [&str; 8] = [
     "crates/services/aurora/src/agent/engine/server.rs",
     "crates/services/rds/src/agent/engine.rs",
     "crates/services/rds/src/agent/installs.rs",
-    "crates/services/rds/src/catalogue/engine.rs",
-    "crates/services/rds/src/catalogue/notices.rs",
-    "crates/services/rds/src/catalogue/programs.rs",
+    "crates/services/rds/src/offerings/engine.rs",
+    "crates/services/rds/src/offerings/notices.rs",
+    "crates/services/rds/src/offerings/programs.rs",
 ];
 
 /// Checks every file of the crates but their tests.

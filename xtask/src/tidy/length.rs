@@ -6,7 +6,7 @@ use super::tree::{Source, Tree};
 /// A code file, tests included.
 const FILE_LINES_MAX: usize = 800;
 /// From here on a file shows as a warning.
-const FILE_LINES_LOOK: usize = 500;
+const FILE_LINES_POLL: usize = 500;
 /// Lines of `lib.rs` and `mod.rs` that are neither comments, blank, declarations nor imports.
 const FRONT_PAGE_LINES_MAX: usize = 60;
 const README_LINES_MAX: usize = 120;
@@ -35,7 +35,7 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
 fn check_code(file: &Source, report: &mut Report) {
     let lines = file.text.lines().count();
     over(file, lines, FILE_LINES_MAX, "lines", report);
-    if (FILE_LINES_LOOK + 1..=FILE_LINES_MAX).contains(&lines) {
+    if (FILE_LINES_POLL + 1..=FILE_LINES_MAX).contains(&lines) {
         report.warn(&file.path, format!("{lines} lines: look for a split"));
     }
 }
@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn a_file_may_have_800_lines_and_shows_from_501() {
         let mut report = Report::default();
-        let (longest, long) = ("x\n".repeat(801), "x\n".repeat(501));
+        let longest = "x\n".repeat(801);
+        let long = "x\n".repeat(501);
         let tree = Tree::of(&[
             ("a.rs", &longest),
             ("b.rs", &long),

@@ -1,4 +1,4 @@
-//! Words that must not stand in the tree: notes of unfinished work, and tests that nobody runs.
+//! Words that must not stand in the tree: notes of unfinished work, tests that nobody runs, and comments without a subject.
 
 use super::report::Report;
 use super::tree::Tree;
@@ -21,6 +21,14 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
                 .iter()
                 .filter(|_| file.has_ending(".rs"))
                 .find(|part| line.contains(**part));
+            if file.has_ending(".rs") && lacks_subject(line) {
+                report.error(
+                    format!("{}:{}", file.path, number + 1),
+                    String::from(
+                        "a comment names its subject, and does not begin with What, Who or Whom",
+                    ),
+                );
+            }
             if let Some(found) = word.or(part) {
                 report.error(
                     format!("{}:{}", file.path, number + 1),
@@ -29,6 +37,12 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
             }
         }
     }
+}
+
+fn lacks_subject(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    matches!(words.next(), Some("//" | "///" | "//!"))
+        && matches!(words.next(), Some("What" | "Who" | "Whom"))
 }
 
 fn holds_word(line: &str, word: &str) -> bool {
@@ -52,10 +66,11 @@ mod tests {
             ("c.rs", unrun),
             ("d.sh", template),
             ("e.md", note),
+            ("f.rs", "//! What it is.\n"),
         ]);
         let mut report = Report::default();
         check(&tree, &mut report);
         let places: Vec<&str> = report.errors().iter().map(|f| f.place.as_str()).collect();
-        assert_eq!(places, ["a.py:1", "b.rs:2", "c.rs:2"]);
+        assert_eq!(places, ["a.py:1", "b.rs:2", "c.rs:2", "f.rs:1"]);
     }
 }

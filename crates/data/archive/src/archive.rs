@@ -181,7 +181,8 @@ impl Archive {
     }
 
     pub(crate) fn data_key(&self, name: &ObjectName, data: &DataId) -> Key {
-        let (prefix, id) = (&self.inner.prefix, data.as_str());
+        let prefix = &self.inner.prefix;
+        let id = data.as_str();
         Key::from(format!("{prefix}{name}{DATA_SUFFIX}/{id}"))
     }
 

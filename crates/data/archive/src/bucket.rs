@@ -80,7 +80,8 @@ impl Archive {
         bucket: &str,
         key: &str,
     ) -> Result<(), ArchiveError> {
-        let (bucket, source) = (self.bucket(bucket)?, self.described(name).await?);
+        let bucket = self.bucket(bucket)?;
+        let source = self.described(name).await?;
         let failed = |error| bucket.failed("storing", key, error);
         let mut parts = self.read(name, &source).await?;
         let upload = bucket
@@ -192,7 +193,8 @@ impl Bucket {
     /// # Errors
     /// Why the bucket or the folder could not be used.
     pub async fn fetch(&self, key: &str, scratch: &Path) -> Result<File, ArchiveError> {
-        let (place, unread) = (parse(key)?, |e| self.failed("reading", key, e));
+        let place = parse(key)?;
+        let unread = |e| self.failed("reading", key, e);
         let unwritten = || ArchiveError::io(format!("writing to {}", scratch.display()));
         let size = self.store.head(&place).await.map_err(unread)?.size;
         let mut file =

@@ -11,12 +11,12 @@ use rand::TryRngCore;
 use rand::rngs::OsRng;
 use serde::{Deserialize, Serialize};
 
-use crate::sealing::stored_bytes;
+use crate::encryption::stored_bytes;
 use crate::{ArchiveError, ObjectInfo, ObjectName, Sha256Sum};
 
 const FORMAT: &str = "quorate-archive-object";
 const VERSION: u32 = 1;
-const SEALED_VERSION: u32 = 2;
+const ENCRYPTED_VERSION: u32 = 2;
 
 /// What `NAME.meta` says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,7 +83,7 @@ impl Description {
         let mut written = Written {
             format: FORMAT.to_owned(),
             version: if self.key.is_some() {
-                SEALED_VERSION
+                ENCRYPTED_VERSION
             } else {
                 VERSION
             },
@@ -107,7 +107,7 @@ impl Description {
         };
         let written: Written = serde_json::from_slice(bytes)
             .map_err(|error| corrupt(String::from("a description"), error.to_string()))?;
-        if written.format != FORMAT || !(VERSION..=SEALED_VERSION).contains(&written.version) {
+        if written.format != FORMAT || !(VERSION..=ENCRYPTED_VERSION).contains(&written.version) {
             return Err(corrupt(
                 format!("a description in format {FORMAT} {VERSION}"),
                 format!("{} {}", written.format, written.version),

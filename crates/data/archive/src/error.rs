@@ -39,7 +39,7 @@ pub enum ArchiveError {
         found: String,
     },
     /// The object is sealed with a key that this process lacks.
-    #[error("the object `{name}` is sealed, and needs the key of its archive")]
+    #[error("the object `{name}` is encrypted, and needs the key of its archive")]
     NoKey {
         /// The object.
         name: ObjectName,

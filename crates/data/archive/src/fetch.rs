@@ -11,7 +11,7 @@ use tempfile::NamedTempFile;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
 
-use quorate_seal::ScratchFile;
+use quorate_cipher::ScratchFile;
 
 use crate::bounds::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::description::Description;
@@ -53,7 +53,8 @@ impl Archive {
         open.flush()
             .await
             .map_err(ArchiveError::io(doing.clone()))?;
-        let (open, target) = (open.into_std().await, file.to_owned());
+        let open = open.into_std().await;
+        let target = file.to_owned();
         blocking(doing, move || {
             open.sync_all()?;
             temporary.persist(&target)?;
@@ -94,7 +95,8 @@ impl Archive {
     /// As [`Archive::fetch_file`].
     pub async fn fetch_bytes(&self, name: &ObjectName) -> Result<Vec<u8>, ArchiveError> {
         let description = self.described(name).await?;
-        let (mut parts, mut bytes) = (self.read(name, &description).await?, Vec::new());
+        let mut parts = self.read(name, &description).await?;
+        let mut bytes = Vec::new();
         while let Some(part) = parts.next().await? {
             bytes.extend_from_slice(&part);
         }
@@ -122,7 +124,8 @@ impl Archive {
         length: u64,
     ) -> Result<(ObjectInfo, Bytes), ArchiveError> {
         let description = self.described(name).await?;
-        let (key, info) = (self.data_key(name, &description.data), description.info);
+        let key = self.data_key(name, &description.data);
+        let info = description.info;
         self.check_data(name, &key, &description).await?;
         let range = at..info.size_bytes.min(at.saturating_add(length));
         if range.is_empty() {
@@ -186,7 +189,7 @@ impl Archive {
             Ok(Some(there)) if there.replaces.as_ref() == Some(&description.data) => {
                 ArchiveError::Unreachable {
                     doing: self.doing("reading", name),
-                    detail: String::from("it has just been sealed; try again"),
+                    detail: String::from("it has just been encrypted; try again"),
                 }
             }
             Ok(_) => ArchiveError::NotFound { name: name.clone() },
@@ -194,12 +197,14 @@ impl Archive {
     }
 
     fn parts(&self, name: ObjectName, description: Description) -> Parts {
-        let (archive, size_bytes) = (self.clone(), description.info.size_bytes);
+        let archive = self.clone();
+        let size_bytes = description.info.size_bytes;
         stream::iter((0..size_bytes).step_by(PART_BYTES))
             .map(move |start| {
                 let end = size_bytes.min(start + PART_BYTES as u64);
-                let (archive, name, description) =
-                    (archive.clone(), name.clone(), description.clone());
+                let archive = archive.clone();
+                let name = name.clone();
+                let description = description.clone();
                 async move { archive.read_range(&name, &description, start..end).await }
             })
             .buffered(PARTS_IN_FLIGHT_MAX)

@@ -41,7 +41,8 @@ impl Folder {
 
     /// Makes all entries of folders durable on the way from the root to the file with this key.
     pub(crate) async fn sync_way(&self, key: &str) -> Result<(), ArchiveError> {
-        let (root, file) = (self.root.clone(), self.root.join(key));
+        let root = self.root.clone();
+        let file = self.root.join(key);
         let doing = format!("syncing the folders above {}", file.display());
         blocking(doing, move || {
             let above = file.ancestors().skip(1);
@@ -62,7 +63,8 @@ impl Folder {
 
     /// Removes the folder of the file with this key if nothing is left in it, and those above it likewise.
     pub(crate) async fn remove_if_empty(&self, key: &str) -> Result<(), ArchiveError> {
-        let (root, file) = (self.root.clone(), self.root.join(key));
+        let root = self.root.clone();
+        let file = self.root.join(key);
         let doing = format!("removing the empty folder of {}", file.display());
         blocking(doing, move || {
             let above = file.ancestors().skip(1);

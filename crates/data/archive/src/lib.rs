@@ -12,6 +12,7 @@ mod config;
 mod copy;
 mod credentials;
 mod description;
+mod encryption;
 mod error;
 mod fetch;
 mod folder;
@@ -21,7 +22,6 @@ mod mirror;
 mod name;
 mod owner;
 mod remove;
-mod sealing;
 mod store;
 mod summing;
 
@@ -30,8 +30,8 @@ pub use bounds::{NAME_BYTES_MAX, OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_M
 pub use bucket::{Bucket, BucketServer, is_bucket_name};
 pub use config::{ArchiveConfig, S3Config};
 pub use credentials::Credentials;
+pub use encryption::Keys;
 pub use error::ArchiveError;
 pub use info::{ObjectInfo, Sha256Sum};
 pub use name::ObjectName;
 pub use owner::Owner;
-pub use sealing::Keys;

@@ -8,13 +8,13 @@ use object_store::path::Path as Key;
 use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 use tokio::fs::File;
 
-use quorate_seal::{Cipher, ScratchFile};
+use quorate_cipher::{Cipher, ScratchFile};
 
 use crate::bounds::{OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::description::Description;
+use crate::encryption::{encrypt_part, stored_bytes};
 use crate::fetch::CheckedParts;
 use crate::folder::blocking;
-use crate::sealing::{seal_part, stored_bytes};
 use crate::summing::Summing;
 use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 
@@ -201,7 +201,7 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub(crate) fn new(input: Input, doing: String, key: Option<quorate_seal::Key>) -> Source {
+    pub(crate) fn new(input: Input, doing: String, key: Option<quorate_cipher::Key>) -> Source {
         Source {
             input,
             doing,
@@ -232,7 +232,7 @@ impl Source {
         match self.cipher.clone() {
             Some(cipher) => {
                 blocking(self.doing.clone(), move || {
-                    Ok(seal_part(&cipher, at, &part))
+                    Ok(encrypt_part(&cipher, at, &part))
                 })
                 .await
             }

@@ -23,7 +23,8 @@ impl Default for Summing {
 
 impl Summing {
     pub(crate) async fn add(&mut self, part: &Bytes) -> Result<(), ArchiveError> {
-        let (mut sum, bytes) = (self.sum.clone(), part.clone());
+        let mut sum = self.sum.clone();
+        let bytes = part.clone();
         self.sum = blocking(
             String::from("computing the checksum of a part of an object"),
             move || {

@@ -168,7 +168,8 @@ async fn a_taken_name_is_refused_and_leaves_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_two_writers_of_a_name_wins() {
     let stage = Stage::set().await;
-    let (one, two) = (stage.file("one", b"1"), stage.file("two", b"2"));
+    let one = stage.file("one", b"1");
+    let two = stage.file("two", b"2");
     let a = name("a");
     let (first, second) = tokio::join!(
         stage.archive.store_file(&a, &one),

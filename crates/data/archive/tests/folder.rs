@@ -151,7 +151,8 @@ async fn one_of_many_writers_of_a_name_wins() {
         let writers: Vec<_> = (0..4)
             .map(|n: u8| {
                 let source = stage.file(&format!("source-{n}"), &[n]);
-                let (archive, object) = (open(stage.folder.path()), object.clone());
+                let archive = open(stage.folder.path());
+                let object = object.clone();
                 tokio::spawn(async move { archive.store_file(&object, &source).await })
             })
             .collect();

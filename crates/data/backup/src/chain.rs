@@ -214,7 +214,7 @@ mod tests {
         assert_eq!((chain.until, chain.runs.len()), (UnixMillis(400), 2));
         assert_eq!((chain.runs[0].files, chain.runs[0].end), (2, 9));
         assert_eq!(chain.runs[1].file(0), "y/00000000.log");
-        assert!(end_chain(&mut chains, "no room"));
+        assert!(end_chain(&mut chains, "no space"));
         assert!(!add_file(&mut chains, &file("y", 1, 12, 13, 1)));
         assert!(begin_chain(&mut chains, &file("z", 0, 50, 50, 900), NOW));
         assert_eq!(chains.len(), 2);

@@ -227,7 +227,8 @@ mod tests {
     #[test]
     fn a_log_is_put_together_from_its_pieces() {
         let place = tempfile::tempdir().unwrap();
-        let (log, piece) = (place.path().join("log"), place.path().join("piece"));
+        let log = place.path().join("log");
+        let piece = place.path().join("piece");
         let restored = place.path().join("restored");
         fs::write(&log, b"0123456789").unwrap();
         for (at, bytes) in [(0, 4), (4, 6)] {
@@ -243,7 +244,8 @@ mod tests {
     #[test]
     fn log_that_is_gone_and_pieces_that_are_damaged_are_refused() {
         let place = tempfile::tempdir().unwrap();
-        let (log, piece) = (place.path().join("log"), place.path().join("piece"));
+        let log = place.path().join("log");
+        let piece = place.path().join("piece");
         let to = place.path().join("to");
         let write = |header: &PieceHeader| write_piece(&piece, header, std::slice::from_ref(&log));
         assert!(matches!(

@@ -108,7 +108,8 @@ fn of_chain<'a, P: Copy + Default + Ord>(
     chain: &'a LogChain<P>,
     bases: &'a [Base<P>],
 ) -> impl Iterator<Item = &'a Base<P>> {
-    let (from, to) = (chain.after(), chain.end());
+    let from = chain.after();
+    let to = chain.end();
     bases
         .iter()
         .filter(move |base| from <= base.place && base.place <= to)

@@ -27,7 +27,8 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
     SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
     // Connecting first puts silent clients under the engine's limits, too.
     let mut engine = UnixStream::connect(&shared.engine).await?;
-    let (mut first, mut refusal) = ([0], [0; 128]);
+    let mut first = [0];
+    let mut refusal = [0; 128];
     tokio::select! {
         peeked = client.peek(&mut first) => if peeked? == 0 { return Ok(()) },
         read = engine.read(&mut refusal) => return client.write_all(&refusal[..read?]).await,
@@ -65,7 +66,8 @@ async fn serve(
     shared: &Shared,
 ) -> io::Result<()> {
     if shared.protocol == Protocol::Memcached {
-        let (nodes, uncounted) = (|| shared.policy.borrow().nodes.clone(), AtomicU64::new(0));
+        let nodes = || shared.policy.borrow().nodes.clone();
+        let uncounted = AtomicU64::new(0);
         let meter = shared
             .policy
             .borrow()
@@ -92,9 +94,11 @@ async fn forward(
     shared: &Shared,
     standing: &watch::Sender<Standing>,
 ) -> io::Result<()> {
-    let (mut requests, mut out) = (Requests::default(), Vec::new());
+    let mut requests = Requests::default();
+    let mut out = Vec::new();
     let mut read = Vec::with_capacity(READ_BYTES);
-    let (mut screen, mut screened) = (Screen::default(), Vec::new());
+    let mut screen = Screen::default();
+    let mut screened = Vec::new();
     while client.read_buf(&mut read).await? > 0 {
         let mut next = *standing.borrow();
         let serverless = shared.policy.borrow().serverless.clone();
@@ -133,7 +137,8 @@ async fn reply(
     standing: &watch::Sender<Standing>,
 ) -> io::Result<()> {
     let mut read = Vec::with_capacity(READ_BYTES);
-    let (mut replies, mut rewritten) = (Replies::default(), Vec::new());
+    let mut replies = Replies::default();
+    let mut rewritten = Vec::new();
     while engine.read_buf(&mut read).await? > 0 {
         let Standing {
             gated_since, peer, ..

@@ -83,7 +83,8 @@ impl Front {
             policy: watch::Sender::new(policy),
         });
         let stop = CancellationToken::new();
-        let (served, stopped) = (shared.clone(), stop.clone());
+        let served = shared.clone();
+        let stopped = stop.clone();
         let thread = std::thread::Builder::new()
             .name(String::from("cache-front"))
             .spawn(move || {

@@ -96,7 +96,7 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
     else {
         return;
     };
-    let mut keeper = Keeper {
+    let mut driver = GateDriver {
         gate,
         duty: gate.duty.subscribe(),
         // No epoch is 0, so the first duty begins an era.
@@ -106,7 +106,7 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
     };
     loop {
         let ended = match Probe::connect(&shared.engine, account, password).await {
-            Ok(mut probe) => keeper.run(&mut probe).await,
+            Ok(mut probe) => driver.run(&mut probe).await,
             Err(error) => error,
         };
         // An engine that runs a long script, or has just become a replica, answers with errors.
@@ -116,7 +116,7 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
     }
 }
 
-struct Keeper<'g> {
+struct GateDriver<'g> {
     gate: &'g Gate,
     duty: watch::Receiver<Duty>,
     /// The era's epoch, and the history that a replica follows in it.
@@ -127,7 +127,7 @@ struct Keeper<'g> {
     is_busy: bool,
 }
 
-impl Keeper<'_> {
+impl GateDriver<'_> {
     async fn run(&mut self, probe: &mut Probe) -> io::Error {
         loop {
             self.gate.wanted.notified().await;
@@ -166,7 +166,8 @@ impl Keeper<'_> {
                 }
                 self.is_busy = false;
                 let asked = probe.ask_replicas(replicas.len()).await?;
-                let (now, target) = (&asked.after, *target.get_or_insert(asked.offset));
+                let now = &asked.after;
+                let target = *target.get_or_insert(asked.offset);
                 self.note_role(epoch, now);
                 let all_have = |offset| replicas.iter().all(|at| now.has(*at, offset));
                 let counts = now.leads && now.full_copies == full_copies;

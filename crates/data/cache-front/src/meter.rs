@@ -182,7 +182,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_replica_spends_the_budget_of_its_primary_and_debt_is_bounded() {
-        let (primary, replica) = (Meter::default(), Meter::default());
+        let primary = Meter::default();
+        let replica = Meter::default();
         primary.set_limit(Some(1_000));
         replica.set_limit(Some(1_000));
         replica.adopt_balance(primary.settle(3_000));

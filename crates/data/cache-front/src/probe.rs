@@ -32,7 +32,9 @@ pub(crate) struct Position {
 impl Position {
     fn parse(text: &str) -> Position {
         let mut position = Position::default();
-        let (mut host, mut port, mut is_linked) = ("", "", false);
+        let mut host = "";
+        let mut port = "";
+        let mut is_linked = false;
         for (name, value) in text.lines().filter_map(|line| line.split_once(':')) {
             match name {
                 "role" => position.leads = value == "master",
@@ -69,13 +71,13 @@ fn replica(line: &str) -> Option<(SocketAddr, u64)> {
 }
 
 /// The outcome of asking the replicas to confirm.
-pub(crate) struct Asked {
+pub(crate) struct Confirmation {
     /// The offset that they were asked for.
     pub(crate) offset: u64,
     pub(crate) after: Position,
 }
 
-impl Asked {
+impl Confirmation {
     /// Whether nothing was written meanwhile but the question itself.
     pub(crate) fn was_quiet(&self) -> bool {
         self.after.offset == self.offset + GETACK_BYTES
@@ -103,7 +105,7 @@ impl Probe {
     ///
     /// `WAIT` covers only its own connection's last write, so a `PING` is written to the replicas first. That would disturb a
     /// hand-over, which needs the offset to stand still. The engine holds scripts back then, and all behind the empty one too.
-    pub(crate) async fn ask_replicas(&mut self, replicas: usize) -> io::Result<Asked> {
+    pub(crate) async fn ask_replicas(&mut self, replicas: usize) -> io::Result<Confirmation> {
         let commands = format!(
             "EVAL return 0\r\nDEBUG REPLICATE PING\r\nINFO replication\r\n\
              WAIT {replicas} {WAIT_MS}\r\nINFO replication stats\r\n"
@@ -114,7 +116,7 @@ impl Probe {
         let offset = Position::parse(&self.reply().await?).offset;
         self.reply().await?;
         let after = Position::parse(&self.reply().await?);
-        Ok(Asked { offset, after })
+        Ok(Confirmation { offset, after })
     }
 
     /// The text of the next reply. After an error the connection is out of step.

@@ -226,7 +226,8 @@ mod tests {
             })
         };
         let [whole, cut @ ..] = [input.len(), 1, 3, 7].map(|piece| {
-            let (mut requests, mut out) = (Requests::default(), Vec::new());
+            let mut requests = Requests::default();
+            let mut out = Vec::new();
             for bytes in input.chunks(piece) {
                 requests.take(bytes, &mut out, &mut check);
             }
@@ -284,7 +285,8 @@ mod tests {
             let input = [start, &command("AUTH ann token")].concat();
             assert_eq!(passed(&input), (input, true));
         }
-        let (mut requests, mut out) = (Requests::default(), Vec::new());
+        let mut requests = Requests::default();
+        let mut out = Vec::new();
         requests.take(&vec![b'a'; HELD_BYTES_MAX + 1], &mut out, &mut |_, _| None);
         assert_eq!(out.len(), HELD_BYTES_MAX + 1);
     }

@@ -146,7 +146,8 @@ impl Text {
 
     /// The rest of the line or at least [`AHEAD_BYTES`] of it, else the next line; nothing at the end.
     pub(crate) fn rest(&mut self) -> io::Result<&[u8]> {
-        let (left, ends) = (self.bytes.len() - self.at, self.bytes.ends_with(b"\n"));
+        let left = self.bytes.len() - self.at;
+        let ends = self.bytes.ends_with(b"\n");
         if left == 0 || (left < AHEAD_BYTES && !ends) {
             self.line += u64::from(ends);
             self.bytes.drain(..self.at);

@@ -19,7 +19,7 @@ pub(crate) fn write_line(members: &[(&str, Item)], out: &mut Vec<u8>) {
 }
 
 #[derive(Deserialize)]
-#[serde(expecting = "an object with the member Item")]
+#[serde(expecting = "an object with the field Item")]
 struct Line {
     #[serde(rename = "Item")]
     item: WireItem,
@@ -34,8 +34,11 @@ impl Objects {
 
     /// The text up to the end of an object. Of what is no whole object, the text up to where the next item seems to begin.
     fn cut(&mut self) -> io::Result<Vec<u8>> {
-        let (mut bytes, mut depth) = (Vec::new(), 0_usize);
-        let (mut in_string, mut is_escaped, mut wants_value) = (false, false, false);
+        let mut bytes = Vec::new();
+        let mut depth = 0_usize;
+        let mut in_string = false;
+        let mut is_escaped = false;
+        let mut wants_value = false;
         loop {
             let rest = self.0.rest()?;
             let Some(&byte) = rest.first() else {

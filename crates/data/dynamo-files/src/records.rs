@@ -53,7 +53,8 @@ impl<R: BufRead> Records<R> {
         let line = self.line;
         let mut record = Fields::new(self.delimiter);
         let mut is_whole = record.take(&first);
-        let (mut later, mut bytes) = (VecDeque::new(), 0);
+        let mut later = VecDeque::new();
+        let mut bytes = 0;
         // No line is read a third time, so that a file of open quotes takes linear time.
         while is_whole == Ok(false) && self.again.is_empty() && bytes < QUOTED_BYTES_MAX {
             let next = self.read_line()?;

@@ -127,7 +127,8 @@ fn a_line_that_is_no_item_costs_no_other() {
         (JSON, r#"{"Item":{"id":{"N":"1"}}}"#),
         (ION, "$ion_1_0 {Item:{id:1.}}"),
     ] {
-        let (cut, indented) = (&good[..good.len() - 2], good.replace(":{", ":\n {"));
+        let cut = &good[..good.len() - 2];
+        let indented = good.replace(":{", ":\n {");
         let found = read(&format, format!("{cut}\n{good}\r\n\nrubbish\n{indented}"));
         assert_eq!(
             found,
@@ -185,7 +186,8 @@ proptest! {
     fn what_is_exported_is_imported_and_a_part_of_it_is_not(value in values(), cut: prop::sample::Index) {
         let item = Item::from([(String::from("a"), value)]);
         for encoding in [Encoding::Json, Encoding::Ion] {
-            let (mut line, format) = (Vec::new(), Format::Typed(encoding));
+            let mut line = Vec::new();
+            let format = Format::Typed(encoding);
             encoding.write_line(&[("Item", item.clone())], &mut line);
             prop_assert_eq!(read(&format, &line[..]), [(1, Some(item.clone()))]);
             prop_assert!(read(&format, &line[..cut.index(line.len() - 1)]).iter().all(|(_, item)| item.is_none()));

@@ -138,7 +138,8 @@ impl Group {
     /// What this region's partitions are to go by.
     #[must_use]
     pub fn plan(&self) -> Plan {
-        let (here, peers) = (self.here(), self.peers());
+        let here = self.here();
+        let peers = self.peers();
         let stance = if here.deletes {
             Stance::Closed
         } else if here.state > MemberState::Active || peers.is_empty() {

@@ -88,7 +88,8 @@ impl<'a, L: Leader> Proposer<'a, L> {
         mut version: Version,
     ) -> Result<bool, Trouble> {
         await_turn(self.leader, &version).await?;
-        let (leader, began) = (self.leader, Instant::now());
+        let leader = self.leader;
+        let began = Instant::now();
         let base = std::mem::replace(&mut version.lineage.ballot, ballot);
         let ask = Ask::Accept(base, version.clone());
         let mut replies = ask_all(leader, &ask);

@@ -101,7 +101,8 @@ async fn take_in_order(
     from: MemberId,
     mut versions: Vec<Version>,
 ) -> Result<Vec<ItemKey>, Trouble> {
-    let (deadline, mut left) = (Instant::now() + PATIENCE, Vec::new());
+    let deadline = Instant::now() + PATIENCE;
+    let mut left = Vec::new();
     let mut ready = Vec::new();
     loop {
         let mut early = Vec::new();

@@ -114,7 +114,8 @@ impl<L: Leader> Sender<'_, L> {
     }
 
     async fn send_queue(&self) -> Result<(), Trouble> {
-        let (leader, mut note_at) = (self.leader, Instant::now());
+        let leader = self.leader;
+        let mut note_at = Instant::now();
         while let Some(peer) = leader.partition().sharing().peers.remove(&self.to) {
             let from = self.progress.of(self.to, |sent| sent.upto).max(peer.sent);
             let more = until(leader, |partition| Ok(partition.sharing().next > from));
@@ -163,7 +164,8 @@ impl<L: Leader> Sender<'_, L> {
 
     /// Asks until the peer has all of the versions, for as long as a cut lasts.
     async fn hand_over(&self, versions: Vec<Version>) {
-        let (mut ask, mut pause) = (Ask::Take(versions), PAUSE_MIN);
+        let mut ask = Ask::Take(versions);
+        let mut pause = PAUSE_MIN;
         loop {
             let reply = self.leader.ask(self.to, &ask).await;
             self.progress.of(self.to, |sent| {

@@ -16,7 +16,8 @@ const LEAD_MIN_MS: u64 = 1_000;
 const STEP_EVERY: Duration = Duration::from_millis(250);
 
 pub(crate) async fn slew(leader: &impl Leader) -> Result<(), Trouble> {
-    let (mut slewed_ms, mut stepped) = (0, Instant::now());
+    let mut slewed_ms = 0;
+    let mut stepped = Instant::now();
     loop {
         sleep(STEP_EVERY).await;
         let elapsed = std::mem::replace(&mut stepped, Instant::now()).elapsed();

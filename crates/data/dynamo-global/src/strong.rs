@@ -143,9 +143,11 @@ async fn write_in_rounds(
 /// As [`write`].
 pub async fn catch_up(leader: &impl Leader, span: Span) -> Result<(), Trouble> {
     leader.confirm().await?;
-    let (mut rest, mut grace) = (Some(span.clone()), WRITER_GRACE);
+    let mut rest = Some(span.clone());
+    let mut grace = WRITER_GRACE;
     while let Some(span) = rest {
-        let (ask, began) = (Ask::Recent(span), Instant::now());
+        let ask = Ask::Recent(span);
+        let began = Instant::now();
         let Reply::Recent(page) = first_reply(&mut ask_all(leader, &ask)).await? else {
             return Err(Trouble::unexpected());
         };

@@ -14,7 +14,7 @@ use crate::slew::slew;
 use crate::strong::finish;
 
 /// Pause between two looks at plan and leadership.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// A ballot that stands for so long has lost its writer.
 const ORPHANED_AFTER: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ pub async fn keep(leader: &impl Leader, progress: &Progress) -> Result<(), Troub
     };
     let lasts = async {
         while is_same() {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_EVERY).await;
         }
     };
     let senders = try_join_all(began.plan.peers.iter().copied().map(|to| {
@@ -113,7 +113,8 @@ async fn sweep(leader: &impl Leader) -> Result<(), Trouble> {
 
 /// A region may be lost between acknowledging a write and saying that it was chosen. Eventual reads must come to see it, too.
 async fn finish_orphans(leader: &impl Leader) -> Result<(), Trouble> {
-    let (partition, mut before) = (leader.partition(), BTreeSet::new());
+    let partition = leader.partition();
+    let mut before = BTreeSet::new();
     while partition.is_strong() {
         let now = BTreeSet::from_iter(partition.promises(&partition.spec().range.into())?.found);
         // Without a second region these fail, and the next look finds them again. Senders report why.

@@ -210,16 +210,15 @@ mod tests {
     proptest! {
         #[test]
         fn numbers_sort_as_their_bytes(a in number(), b in number()) {
-            let (x, y) = (encoded(&AttributeValue::N(a)), encoded(&AttributeValue::N(b)));
+            let x = encoded(&AttributeValue::N(a));
+            let y = encoded(&AttributeValue::N(b));
             prop_assert_eq!(a.cmp(&b), x.cmp(&y));
         }
 
         #[test]
         fn bytes_sort_as_their_bytes(a in bytes(), b in bytes()) {
-            let (x, y) = (
-                encoded(&AttributeValue::B(a.clone())),
-                encoded(&AttributeValue::B(b.clone())),
-            );
+            let x = encoded(&AttributeValue::B(a.clone()));
+            let y = encoded(&AttributeValue::B(b.clone()));
             prop_assert_eq!(a.cmp(&b), x.cmp(&y));
             prop_assert_eq!(a.starts_with(&b), x.starts_with(&encode_prefix(&b)));
         }

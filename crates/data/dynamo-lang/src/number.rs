@@ -60,8 +60,9 @@ impl Number {
         if digits == 0 {
             return Ok(Number::ZERO);
         }
-        let (mut digits, mut exponent) = (digits, exponent);
-        while digits % 10 == 0 {
+        let mut digits = digits;
+        let mut exponent = exponent;
+        while digits.is_multiple_of(10) {
             digits /= 10;
             exponent += 1;
         }

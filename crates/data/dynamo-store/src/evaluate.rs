@@ -316,7 +316,8 @@ impl Evaluation<'_> {
             let row = |item: &Item| derive::global_key(spec, index, item);
             global.extend(rows.change(index.id, false, &view, row));
         }
-        let (old_bytes, new_bytes) = (answer.old_bytes, answer.new_bytes);
+        let old_bytes = answer.old_bytes;
+        let new_bytes = answer.new_bytes;
         WriteEffect {
             image: new.map(|item| Bytes(record::encode_record(version, new_bytes, item))),
             key: Bytes(key.0.clone()),
@@ -391,7 +392,8 @@ impl IndexRows<'_> {
         let old = self.old.and_then(|item| row(item).zip(Some(item)));
         let new = self.new.and_then(|item| row(item).zip(Some(item)));
         let bytes = |side: &Option<(Vec<u8>, &Item)>| side.as_ref().map_or(0, |s| view.bytes(s.1));
-        let (old_bytes, new_bytes) = (bytes(&old), bytes(&new));
+        let old_bytes = bytes(&old);
+        let new_bytes = bytes(&new);
         let moved = match (&old, &new) {
             (None, None) => return None,
             (Some(a), Some(b)) if a.0 == b.0 && view.same(a.1, b.1) => return None,

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use fjall::KeyspaceCreateOptions;
-use quorate_journal::sealed::{Database, Keyspace};
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
+use quorate_journal::encrypted::{Database, Keyspace};
 
 use crate::changes::Change;
 use crate::error::StoreError;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use fjall::Slice;
 use quorate_dynamo_lang::{Condition, Item, KeySchema, Projection, ValidationError, key_codec};
-use quorate_journal::sealed::{Guard, Snapshot};
+use quorate_journal::encrypted::{Guard, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::derive;
@@ -158,7 +158,9 @@ impl Reader<'_> {
     /// Reads stretches of growing length, so that a page which fills soon pays little for the bound on deleted rows.
     pub(crate) fn page(&self, mut rows: Range<Vec<u8>>, forward: bool) -> Result<Page, ReadError> {
         let shared = &self.inner.shared;
-        let (mut page, mut stretch, mut walked) = (Page::default(), FIRST_STRETCH, 0);
+        let mut page = Page::default();
+        let mut stretch = FIRST_STRETCH;
+        let mut walked = 0;
         while !rows.is_empty() {
             let fence = self.inner.sound(shared.fence(&rows, forward, stretch))?;
             let mut read = rows.clone();

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
 use quorate_dynamo_lang::Item;
-use quorate_journal::sealed::{Database, Keyspace};
+use quorate_journal::encrypted::{Database, Keyspace};
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
@@ -314,7 +314,8 @@ impl Partition {
         let record = record.map(|bytes| inner.sound(record::decode_record(&bytes)));
         let locked = inner.found(locked)?;
         let locked = locked.map(|bytes| inner.sound(record::decode(&bytes, "lock")));
-        let (record, locked) = (record.transpose()?, locked.transpose()?);
+        let record = record.transpose()?;
+        let locked = locked.transpose()?;
         Ok(ReadItem {
             version: record.as_ref().map_or(0, |r| r.version),
             bytes: record.as_ref().map_or(0, |r| r.bytes as usize),

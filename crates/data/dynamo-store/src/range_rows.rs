@@ -1,6 +1,6 @@
 //! All rows of a range of hash positions: found, and removed.
 
-use quorate_journal::sealed::Snapshot;
+use quorate_journal::encrypted::Snapshot;
 
 use crate::error::StoreError;
 use crate::layout::{self, Space};

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3Default;
 
-use quorate_journal::sealed::Snapshot;
+use quorate_journal::encrypted::Snapshot;
 
 use crate::bytes::Bytes;
 use crate::changes::ChangeLog;
@@ -261,7 +261,8 @@ impl Inner {
     fn load_rows(&self, spec: &PartitionSpec, mut frame: &[u8]) -> Result<(), StoreError> {
         let mut batch = self.shared.db.batch();
         while !frame.is_empty() {
-            let (key, value) = (part(&mut frame)?, part(&mut frame)?);
+            let key = part(&mut frame)?;
+            let value = part(&mut frame)?;
             if !self.belongs(spec, key) {
                 return Err(StoreError::Damaged("snapshot's row"));
             }

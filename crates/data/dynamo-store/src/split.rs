@@ -3,7 +3,7 @@
 //! Items stand by table and position, so none of them moves. What is the partition's own goes to the side that it
 //! belongs to: outbox entries and prepared transactions by their items' positions; what came from sources, to both.
 
-use quorate_journal::sealed::Guard;
+use quorate_journal::encrypted::Guard;
 
 use crate::bytes::Bytes;
 use crate::effect::{OutboxEntry, Outcome, TxnRecord};
@@ -46,13 +46,15 @@ impl Partition {
             let position = position.ok_or(StoreError::Damaged("row key"))?;
             Ok((position, u64::from(record.bytes)))
         };
-        let (mut items, mut bytes) = (0_u64, 0_u64);
+        let mut items = 0_u64;
+        let mut bytes = 0_u64;
         for row in rows() {
             items += 1;
             bytes += self.inner.sound(read(row))?.1;
         }
-        let (mut left_items, mut left_bytes, mut last) = (0_u64, 0_u64, None);
-        for row in rows() {
+        let mut left_bytes = 0_u64;
+        let mut last = None;
+        for (left_items, row) in (0_u64..).zip(rows()) {
             let (position, item_bytes) = self.inner.sound(read(row))?;
             if left_bytes * 2 >= bytes && last.is_some_and(|last| last < position) {
                 return Ok(Some(SplitPlan {
@@ -61,7 +63,6 @@ impl Partition {
                     right_bytes: bytes - left_bytes,
                 }));
             }
-            left_items += 1;
             left_bytes += item_bytes;
             last = Some(position);
         }
@@ -83,7 +84,8 @@ impl Partition {
             last: spec.range.last,
         };
         let (from, to) = layout::positions(spec.table, Space::Items, upper);
-        let (mut right_items, mut right_bytes) = (0_u64, 0_u64);
+        let mut right_items = 0_u64;
+        let mut right_bytes = 0_u64;
         for row in moment.range(&self.inner.shared.rows, from..to) {
             let (_, value) = row.into_inner()?;
             let record = self.inner.sound(record::decode_record(&value))?;

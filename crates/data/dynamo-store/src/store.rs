@@ -11,8 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use fjall::KeyspaceCreateOptions;
 
-use quorate_journal::sealed::Database;
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
+use quorate_journal::encrypted::Database;
 
 use crate::changes::ChangeLog;
 use crate::error::StoreError;

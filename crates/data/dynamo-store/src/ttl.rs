@@ -48,7 +48,8 @@ impl Partition {
 impl Work<'_> {
     /// Writes the rows about expiry anew: the attribute is another.
     pub(crate) fn index_expiry(&mut self) -> Result<(), StoreError> {
-        let (table, range) = (self.spec().table, self.spec().range);
+        let table = self.spec().table;
+        let range = self.spec().range;
         let prefix = layout::space(table, Space::Expiry);
         for (row, _) in self.prefix(&prefix)? {
             let position = position_of(row.get(prefix.len() + 8..).unwrap_or_default());

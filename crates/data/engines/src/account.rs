@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use nix::unistd::{Gid, Uid, User};
 
-use crate::confine::{Confinement, Means, owners};
+use crate::confine::{Confinement, Mechanisms, owners};
 use crate::durable;
 use crate::error::EngineError;
 
@@ -101,15 +101,15 @@ impl EngineAccount {
     }
 
     /// Confines the account's engines. Returns the means that apply.
-    pub fn confine(&mut self, mut confinement: Confinement) -> Means {
+    pub fn confine(&mut self, mut confinement: Confinement) -> Mechanisms {
         let resource = EngineAccount {
             uid: owners::IDS.start,
             ..self.clone()
         };
         // A folder above may let the shared account through as its owner, and nobody else.
-        confinement.means.accounts &=
+        confinement.mechanisms.accounts &=
             self.switches && resource.can_reach(&confinement.node).is_ok();
-        self.confinement.insert(Arc::new(confinement)).means
+        self.confinement.insert(Arc::new(confinement)).mechanisms
     }
 
     pub(crate) fn confinement(&self) -> Option<&Confinement> {
@@ -119,7 +119,7 @@ impl EngineAccount {
     /// Whether each resource has a user id of its own.
     pub fn is_per_resource(&self) -> bool {
         self.confinement()
-            .is_some_and(|confinement| confinement.means.accounts)
+            .is_some_and(|confinement| confinement.mechanisms.accounts)
     }
 
     /// The account of the member in whose folder a path lies; for other paths, this one.
@@ -227,7 +227,7 @@ impl EngineAccount {
         // Resources pass through the folder that holds their own.
         let holds_homes = self
             .confinement()
-            .is_some_and(|of| of.means.accounts && path.parent() == Some(&of.node));
+            .is_some_and(|of| of.mechanisms.accounts && path.parent() == Some(&of.node));
         let mode = if holds_homes { 0o710 } else { 0o700 };
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(failed())?;
         self.chown(path).map_err(failed())

@@ -70,7 +70,8 @@ impl Checksums {
     /// Compares a copy's answers, one for each part: none where it refused the query.
     pub fn compare(&self, answers: &[Option<String>]) -> Comparison {
         assert_eq!(answers.len(), self.parts.len(), "each part is answered");
-        let (mut different, mut left_out) = (BTreeSet::new(), self.unread.clone());
+        let mut different = BTreeSet::new();
+        let mut left_out = self.unread.clone();
         for (part, answer) in self.parts.iter().zip(answers) {
             match answer.as_ref() == Some(&part.answer) {
                 true => false,

@@ -94,7 +94,7 @@ pub enum EngineError {
         address: SocketAddr,
     },
     /// The disk is full.
-    #[error("no space is left on the disk of `{data}`: make room there. {detail}")]
+    #[error("no space is left on the disk of `{data}`: free up space there. {detail}")]
     NoSpace {
         /// The data folder.
         data: PathBuf,
@@ -103,10 +103,10 @@ pub enum EngineError {
     },
     /// The disk does not hold two copies, and the present one stays until a fresh one is whole.
     #[error(
-        "no room for a fresh copy beside `{data}`, which stays until that is whole: it takes {needed_mib} MiB and \
-         {free_mib} MiB are free. Make room there"
+        "no space for a fresh copy beside `{data}`, which stays until that is whole: it takes {needed_mib} MiB and \
+         {free_mib} MiB are free. Free up space there"
     )]
-    NoRoomBeside {
+    NoSpaceBeside {
         /// The data folder.
         data: PathBuf,
         /// What the fresh copy takes.

@@ -30,9 +30,9 @@ pub type FolderKey = [u8; 64];
 
 /// The state of a folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sealing {
+pub enum FolderEncryption {
     /// Everything in it is encrypted.
-    Sealed,
+    Encrypted,
     /// It is not encrypted, though its file system can encrypt an empty folder.
     Plain,
     /// Its file system or the kernel cannot encrypt.
@@ -44,24 +44,28 @@ pub enum Sealing {
 ///
 /// # Errors
 /// [`io::ErrorKind::PermissionDenied`] if it was sealed with another key: it is unchanged. Those of the file system.
-pub fn seal_folder(folder: &Path, key: &FolderKey) -> io::Result<Sealing> {
-    match sealing_of(folder)? {
-        Sealing::Unsupported => return Ok(Sealing::Unsupported),
-        Sealing::Plain if folder.read_dir()?.next().is_some() => return Ok(Sealing::Plain),
-        Sealing::Sealed if sealing_of(&folder.join(".."))? == Sealing::Sealed => {
-            return Ok(Sealing::Sealed);
+pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryption> {
+    match encryption_of(folder)? {
+        FolderEncryption::Unsupported => return Ok(FolderEncryption::Unsupported),
+        FolderEncryption::Plain if folder.read_dir()?.next().is_some() => {
+            return Ok(FolderEncryption::Plain);
         }
-        Sealing::Plain | Sealing::Sealed => {}
+        FolderEncryption::Encrypted
+            if encryption_of(&folder.join(".."))? == FolderEncryption::Encrypted =>
+        {
+            return Ok(FolderEncryption::Encrypted);
+        }
+        FolderEncryption::Plain | FolderEncryption::Encrypted => {}
     }
     let opened = File::open(folder)?;
     let identifier = add_key(&opened, key)?;
     match ask(&opened, SET_POLICY, &[(0, &POLICY_HEAD), (8, &identifier)]) {
         Err(Errno::EEXIST) => Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
-            "it is sealed with another key",
+            "it is encrypted with another key",
         )),
         Err(errno) => Err(errno.into()),
-        Ok(_) => opened.sync_all().map(|()| Sealing::Sealed),
+        Ok(_) => opened.sync_all().map(|()| FolderEncryption::Encrypted),
     }
 }
 
@@ -69,14 +73,14 @@ pub fn seal_folder(folder: &Path, key: &FolderKey) -> io::Result<Sealing> {
 ///
 /// # Errors
 /// Those of the file system.
-pub fn sealing_of(folder: &Path) -> io::Result<Sealing> {
+pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
     match ask(
         &File::open(folder)?,
         GET_POLICY,
         &[(0, &(POLICY_BYTES as u64).to_ne_bytes())],
     ) {
-        Ok(_) => Ok(Sealing::Sealed),
-        Err(Errno::ENODATA) => Ok(Sealing::Plain),
+        Ok(_) => Ok(FolderEncryption::Encrypted),
+        Err(Errno::ENODATA) => Ok(FolderEncryption::Plain),
         // File systems and sandboxes differ in how they refuse a request that they do not know.
         Err(
             Errno::EOPNOTSUPP
@@ -85,7 +89,7 @@ pub fn sealing_of(folder: &Path) -> io::Result<Sealing> {
             | Errno::EINVAL
             | Errno::EPERM
             | Errno::EACCES,
-        ) => Ok(Sealing::Unsupported),
+        ) => Ok(FolderEncryption::Unsupported),
         Err(errno) => Err(errno.into()),
     }
 }
@@ -95,7 +99,7 @@ pub fn sealing_of(folder: &Path) -> io::Result<Sealing> {
 /// # Errors
 /// Those of the file system.
 pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
-    if sealing_of(on)? == Sealing::Plain {
+    if encryption_of(on)? == FolderEncryption::Plain {
         let opened = File::open(on)?;
         let identifier = add_key(&opened, key)?;
         ask(

@@ -38,7 +38,8 @@ pub fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
     let mut archive = tar::Builder::new(GzEncoder::new(to, Compression::fast()));
     for entry in tar::Archive::new(MultiGzDecoder::new(File::open(more)?)).entries()? {
         let entry = entry?;
-        let (mut header, path) = (entry.header().clone(), Path::new(below).join(entry.path()?));
+        let mut header = entry.header().clone();
+        let path = Path::new(below).join(entry.path()?);
         archive.append_data(&mut header, path, entry)?;
     }
     archive.into_inner()?.finish()?.flush()
@@ -132,7 +133,8 @@ mod tests {
     #[test]
     fn a_folder_comes_back_as_it_was() {
         let place = tempfile::tempdir().unwrap();
-        let (from, to) = (place.path().join("from"), place.path().join("to"));
+        let from = place.path().join("from");
+        let to = place.path().join("to");
         fs::create_dir_all(from.join("base/1")).unwrap();
         fs::write(from.join("base/1/2601"), b"page").unwrap();
         fs::write(from.join("PG_VERSION"), b"15\n").unwrap();

@@ -46,7 +46,7 @@ pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
 pub use cgroup::{Limits, Unlimited, enable_limits};
 pub use checksums::{Checksums, Comparison, Part, Rotation};
 pub use clock::Deadline;
-pub use confine::{Confinement, Means, owners};
+pub use confine::{Confinement, Mechanisms, owners};
 pub use cutover::{
     Cutover, PendingChecksum, Position, SequenceValue, Subscription, TableKind, TableSpec,
 };
@@ -58,11 +58,11 @@ pub use folder::{EngineFolder, TlsFiles, TlsPem, fnv1a, remove_leftovers};
 pub use logged::{BinlogPlace, LogPart, LogPlace, Logged, WalPlace};
 pub use logtail::{LogTail, NO_SPACE};
 pub use member::{DataState, MemberMarker, MemberPaths, MemberRole};
-pub use pacing::{wear_down, write_behind};
+pub use pacing::{truncate_gradually, write_behind};
 pub use pipe::BackupPipe;
 pub use process::{EngineProcess, ExitKind, Launch, blocking, millis};
 pub use replay_wait::ReplayWait;
-pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot, Place, View};
+pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot, MountView, Place};
 pub use sessions::{SessionMonitor, UserSession, Wait};
 pub use settings::{SettingContext, SettingInfo, SettingType, SettingsTaken};
 pub use sql::{Activity, IoTime, LogUsage, SqlServer, StopMode, TemporaryFiles, UpgradeTool};

@@ -24,7 +24,7 @@ use crate::process::{EngineProcess, Launch, millis};
 use crate::strays;
 
 const SOCKET_NAME: &str = "server.sock";
-const LOOK_PAUSE: Duration = Duration::from_millis(10);
+const POLL_PAUSE: Duration = Duration::from_millis(10);
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
 /// Open files that Memcached has besides its connections, generously.
 const OWN_FILES: u64 = 200;
@@ -143,7 +143,8 @@ impl MemcachedServer {
         match self.socket(config) {
             Some(socket) => command.extend(["-s".into(), socket.into()]),
             None => {
-                let (ip, port) = (config.listen.ip(), config.listen.port());
+                let ip = config.listen.ip();
+                let port = config.listen.port();
                 let words = ["-l", &ip.to_string(), "-p", &port.to_string(), "-U", "0"];
                 command.extend(words.map(OsString::from));
             }
@@ -229,7 +230,7 @@ impl RunningMemcached {
                     log_tail: self.process.last_words(),
                 });
             }
-            tokio::time::sleep(LOOK_PAUSE).await;
+            tokio::time::sleep(POLL_PAUSE).await;
         }
     }
 }

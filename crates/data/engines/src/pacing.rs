@@ -47,7 +47,8 @@ fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
     let mut walk = || {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
-            let (path, found) = (entry.path(), entry.metadata()?);
+            let path = entry.path();
+            let found = entry.metadata()?;
             if found.is_dir() {
                 sync_grown(&path, synced)?;
             } else if found.len() >= synced.get(&path).unwrap_or(&0) + STEP_BYTES {
@@ -73,12 +74,12 @@ fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
 ///
 /// # Errors
 /// Those of the files.
-pub fn wear_down(folder: &Path) -> io::Result<()> {
+pub fn truncate_gradually(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let found = entry.metadata()?;
         if found.is_dir() {
-            wear_down(&entry.path())?;
+            truncate_gradually(&entry.path())?;
         } else if found.is_file() && found.len() > FREED_BYTES {
             let file = File::options()
                 .write(true)
@@ -106,14 +107,15 @@ mod tests {
 
     #[test]
     fn a_copy_is_worn_down_but_for_files_that_it_shares() {
-        let (top, bytes) = (tempfile::tempdir().unwrap(), 130 << 20);
+        let top = tempfile::tempdir().unwrap();
+        let bytes = 130 << 20;
         let at = |name| top.path().join(name);
         fs::create_dir_all(at("copy/shop")).unwrap();
         for name in ["copy/shop/own", "shared"] {
             File::create(at(name)).unwrap().set_len(bytes).unwrap();
         }
         fs::hard_link(at("shared"), at("copy/shared")).unwrap();
-        wear_down(&at("copy")).unwrap();
+        truncate_gradually(&at("copy")).unwrap();
         let left = ["copy/shop/own", "shared"].map(|name| fs::metadata(at(name)).unwrap().len());
         assert_eq!(left, [0, bytes]);
     }
@@ -121,7 +123,8 @@ mod tests {
     #[test]
     fn a_file_is_synced_each_time_that_it_has_grown_by_a_step() {
         let top = tempfile::tempdir().unwrap();
-        let (folder, mut synced) = (top.path().join("data"), Synced::new());
+        let folder = top.path().join("data");
+        let mut synced = Synced::new();
         sync_grown(&folder, &mut synced).unwrap();
         fs::create_dir_all(folder.join("shop")).unwrap();
         let path = folder.join("shop/orders.ibd");

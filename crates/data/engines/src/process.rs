@@ -19,7 +19,7 @@ use crate::error::EngineError;
 use crate::folder::EngineFolder;
 use crate::guard::{GuardExit, GuardPipe, GuardProgram, GuardedCommand, Signal};
 use crate::logtail::LogTail;
-use crate::root::View;
+use crate::root::MountView;
 use crate::strays;
 use crate::usage::Usage;
 
@@ -81,7 +81,7 @@ pub struct Launch<'a> {
     /// What it stops in order by.
     pub stop: Signal,
     /// The file system that it sees.
-    pub view: View,
+    pub view: MountView,
 }
 
 /// A started engine, whichever it is.
@@ -140,7 +140,9 @@ impl EngineProcess {
         let (mut wait, pipe) = guarded.split();
         let (tell, exit) = watch::channel(None);
         let stop_asked = Arc::new(AtomicBool::new(false));
-        let (its_data, its_log, asked) = (data.clone(), log.clone(), Arc::clone(&stop_asked));
+        let its_data = data.clone();
+        let its_log = log.clone();
+        let asked = Arc::clone(&stop_asked);
         let its_group = group.clone();
         tokio::spawn(async move {
             let guard_exit = wait.wait().await;
@@ -199,10 +201,8 @@ impl EngineProcess {
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`].
     pub async fn usage(&self) -> Result<Usage, EngineError> {
-        let (pid, group) = (
-            self.pid.ok_or_else(|| self.not_running())?,
-            self.group.clone(),
-        );
+        let pid = self.pid.ok_or_else(|| self.not_running())?;
+        let group = self.group.clone();
         blocking(move || Usage::read(pid, group.as_deref()))
             .await
             .map_err(EngineError::io("measure the engine"))

@@ -152,7 +152,8 @@ mod tests {
     #[tokio::test]
     async fn a_stray_is_killed_and_a_neighbour_with_the_same_path_is_not() {
         let place = tempfile::tempdir().unwrap();
-        let (data, its) = (place.path().join("data"), place.path().join("its"));
+        let data = place.path().join("data");
+        let its = place.path().join("its");
         fs::create_dir(&data).unwrap();
         fs::create_dir(&its).unwrap();
         let mut neighbour = elsewhere(&its, &data);

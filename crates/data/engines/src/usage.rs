@@ -94,7 +94,8 @@ impl Usage {
                 .collect(),
         };
         others.retain(|pid| *pid != first);
-        let (mut usage, mut shared_bytes) = (Usage::default(), 0.0_f64);
+        let mut usage = Usage::default();
+        let mut shared_bytes = 0.0_f64;
         // The parent comes first, so that a child that ends meanwhile is not counted twice.
         for pid in [&first].into_iter().chain(&others) {
             let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}"));

@@ -37,7 +37,8 @@ mod tests {
     #[test]
     fn one_that_was_killed_is_asked_again() {
         let folder = tempfile::tempdir().unwrap();
-        let (program, marks) = (folder.path().join("server"), folder.path().join("marks"));
+        let program = folder.path().join("server");
+        let marks = folder.path().join("marks");
         let script = format!(
             "#!/bin/sh\necho >>'{0}'; [ $(wc -l <'{0}') -gt 2 ] || kill -9 $$; echo version 7\n",
             marks.display()

@@ -89,7 +89,8 @@ async fn start(server: &Server) -> RunningRedis {
 }
 
 fn cli(at: SocketAddr, args: &[&str]) -> Output {
-    let (ip, port) = (at.ip().to_string(), at.port().to_string());
+    let ip = at.ip().to_string();
+    let port = at.port().to_string();
     let mut command = Command::new("redis-cli");
     command.args(["-h", &ip, "-p", &port, "--no-auth-warning"]);
     command.args(args).output().unwrap()
@@ -113,7 +114,8 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) -> Duration {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data() {
     let bed = Bed::new();
-    let (one, mut two) = (server(&bed, "one"), server(&bed, "two"));
+    let one = server(&bed, "one");
+    let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
     let first = start(&one).await;
     assert_eq!(said(&cli(one.config.listen, &["SET", "k", "v"])), "OK");
@@ -219,7 +221,8 @@ async fn without_its_password_nobody_comes_in_and_accounts_change_while_it_runs(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_with_transit_encryption_talks_tls_alone_for_replication_too() {
     let bed = Bed::new();
-    let (mut one, mut two) = (server(&bed, "one"), server(&bed, "two"));
+    let mut one = server(&bed, "one");
+    let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
     for server in [&mut one, &mut two] {
         server.config.tls = RedisTls::Only;
@@ -276,9 +279,11 @@ async fn sentinel_at(bed: &Bed, number: u8, port: u16) -> RunningSentinel {
 #[tokio::test(flavor = "multi_thread")]
 async fn three_sentinels_promote_the_replica_of_a_killed_primary() {
     let bed = Bed::new();
-    let (one, mut two) = (server(&bed, "one"), server(&bed, "two"));
+    let one = server(&bed, "one");
+    let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
-    let (first, second) = (start(&one).await, start(&two).await);
+    let first = start(&one).await;
+    let second = start(&two).await;
     let places = [1, 2, 3].map(|number| (number, free_port()));
     let mut sentinels = Vec::new();
     for (number, port) in places {
@@ -329,9 +334,11 @@ async fn three_sentinels_promote_the_replica_of_a_killed_primary() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sentinel_that_came_after_the_primary_was_gone_votes_once_it_is_introduced() {
     let bed = Bed::new();
-    let (one, mut two) = (server(&bed, "one"), server(&bed, "two"));
+    let one = server(&bed, "one");
+    let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
-    let (first, _second) = (start(&one).await, start(&two).await);
+    let first = start(&one).await;
+    let _second = start(&two).await;
     let watching = Watching {
         name: String::from("orders"),
         primary: one.config.listen,
@@ -352,10 +359,8 @@ async fn a_sentinel_that_came_after_the_primary_was_gone_votes_once_it_is_introd
     watch_impatiently(&late, &watching).await;
     let master = early.client().watched().await.unwrap().remove(0);
     assert_eq!(master.other_sentinels, 0, "nothing has told it of another");
-    let (id, at) = (
-        sentinel_id(&identity(2), RedisTls::Off),
-        SocketAddr::from(([127, 0, 0, 1], port)),
-    );
+    let id = sentinel_id(&identity(2), RedisTls::Off);
+    let at = SocketAddr::from(([127, 0, 0, 1], port));
     early.client().introduce(&master, &id, at).await.unwrap();
     until("the two elect the replica", async || {
         let masters = early.client().watched().await.unwrap();

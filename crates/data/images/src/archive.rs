@@ -40,7 +40,8 @@ pub fn open_archive(path: &Path) -> Result<Image, ImageError> {
     let contents = Contents::read(path)?;
     let (at, length) = contents.place(INDEX)?;
     let index = contents.bytes(at, length)?;
-    let (mut images, mut others) = (Vec::new(), Vec::new());
+    let mut images = Vec::new();
+    let mut others = Vec::new();
     contents.collect(&index, "", DEPTH_MAX, &mut images, &mut others)?;
     images.dedup_by(|a, b| a.digest == b.digest);
     match images.len() {

@@ -110,7 +110,8 @@ impl Download<'_> {
         let mut file = File::create(&self.layer.file)
             .await
             .map_err(self.unwritten())?;
-        let (mut tries, mut bytes_most) = (Tries::default(), 0);
+        let mut tries = Tries::default();
+        let mut bytes_most = 0;
         while let Err(error) = self.fetch_rest(&mut file, fetched).await? {
             if self.bytes > bytes_most {
                 (tries, bytes_most) = (Tries::default(), self.bytes);
@@ -129,7 +130,9 @@ impl Download<'_> {
         file: &mut File,
         fetched: &mut (dyn FnMut(u64) + Send),
     ) -> Result<Result<(), OciDistributionError>, ImageError> {
-        let (client, image, described) = (self.client, self.image, self.described);
+        let client = self.client;
+        let image = self.image;
+        let described = self.described;
         let answer = match self.bytes {
             0 => client
                 .pull_blob_stream(image, described)

@@ -89,7 +89,7 @@ impl Tree {
         }
         let place = self.root.join(&path);
         let kind = entry.header().entry_type();
-        let is_kept = kind.is_dir() && look(&place)?.is_some_and(|found| found.is_dir());
+        let is_kept = kind.is_dir() && inspect(&place)?.is_some_and(|found| found.is_dir());
         if !is_kept {
             remove(&place)?;
         }
@@ -132,7 +132,7 @@ impl Tree {
             }
             let next = at.join(&step);
             let place = self.root.join(&next);
-            match look(&place)? {
+            match inspect(&place)? {
                 None => make_folder(&place)?,
                 Some(found) if found.is_dir() => {}
                 Some(found) if found.is_symlink() && links < LINKS_MAX => {
@@ -153,7 +153,7 @@ impl Tree {
 
     /// Empties a folder of what older layers have put there.
     fn remove_older(&self, folder: &Path) -> io::Result<()> {
-        let Some(found) = look(&self.root.join(folder))? else {
+        let Some(found) = inspect(&self.root.join(folder))? else {
             return Ok(());
         };
         if !found.is_dir() {
@@ -164,7 +164,7 @@ impl Tree {
             let has_fresh = self.fresh.range(path.clone()..).next();
             if !has_fresh.is_some_and(|fresh| fresh.starts_with(&path)) {
                 remove(&self.root.join(path))?;
-            } else if look(&self.root.join(&path))?.is_some_and(|found| found.is_dir()) {
+            } else if inspect(&self.root.join(&path))?.is_some_and(|found| found.is_dir()) {
                 self.remove_older(&path)?;
             }
         }
@@ -177,7 +177,7 @@ impl Tree {
             let path = self.root.join(path);
             let failed = || ImageError::io(format!("finish {}", path.display()));
             // A later layer may have taken it away, or put something else there.
-            if look(&path)
+            if inspect(&path)
                 .map_err(failed())?
                 .is_some_and(|found| found.is_dir())
             {
@@ -217,7 +217,7 @@ fn target(entry: &Entry<'_, impl Read>) -> io::Result<PathBuf> {
     target.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a link leads nowhere"))
 }
 
-fn look(path: &Path) -> io::Result<Option<Metadata>> {
+fn inspect(path: &Path) -> io::Result<Option<Metadata>> {
     match fs::symlink_metadata(path) {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -226,7 +226,7 @@ fn look(path: &Path) -> io::Result<Option<Metadata>> {
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    match look(path)? {
+    match inspect(path)? {
         None => Ok(()),
         Some(found) if found.is_dir() => fs::remove_dir_all(path),
         Some(_) => fs::remove_file(path),

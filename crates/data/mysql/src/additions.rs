@@ -48,7 +48,8 @@ impl Additions {
 impl MysqlHost {
     /// What its servers lack of these additions, one sentence each. No server may run on `paths`, where they are tried.
     pub(crate) async fn losses(&self, paths: &MysqlPaths) -> Vec<String> {
-        let (flavour, version) = (self.install.flavour, self.install.version);
+        let flavour = self.install.flavour;
+        let version = self.install.version;
         let plugins = plugin::provide(self, paths, true).await;
         let has_limits = plugins.as_ref().is_some_and(|found| found.limits);
         let (aurora, tokens) = plugins.map_or((false, false), |found| (found.aurora, found.tokens));

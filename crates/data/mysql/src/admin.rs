@@ -98,7 +98,8 @@ impl AdminConnection {
 
     /// An option file with which a tool comes in as the administrator.
     pub(crate) fn option_file(&self) -> String {
-        let (password, socket) = (self.options.pass(), self.options.socket());
+        let password = self.options.pass();
+        let socket = self.options.socket();
         format!(
             "[client]\nuser={ADMIN_USER}\npassword={}\nsocket=\"{}\"\n",
             password.unwrap_or_default(),

@@ -65,7 +65,8 @@ impl RunningMysql {
         bytes_max: u64,
     ) -> Result<Logged<BinlogPlace>, EngineError> {
         let files = self.log_files()?;
-        let (mut at, goes_on) = (after.clone(), after.copy == end.copy);
+        let mut at = after.clone();
+        let goes_on = after.copy == end.copy;
         let mut left_at = None;
         let is_behind = end.file == after.file && end.position < after.position;
         if goes_on && (end.transaction < after.transaction || is_behind) {
@@ -83,7 +84,8 @@ impl RunningMysql {
         }
         let from = files.iter().position(|file| *file == at.file);
         let from = from.ok_or_else(|| removed(&at.file))?;
-        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut bytes = 0;
         for file in &files[from..] {
             let path = self.paths().data().join(file);
             let is_last = *file == end.file;
@@ -139,9 +141,12 @@ impl RunningMysql {
     async fn check_statements(&self, parts: &[LogPart], archived: u64) -> Result<(), EngineError> {
         let flavour = self.flavour();
         for part in parts {
-            let (path, from, end) = (part.path.clone(), part.at, part.at + part.bytes);
+            let path = part.path.clone();
+            let from = part.at;
+            let end = part.at + part.bytes;
             let read = blocking(move || {
-                let (mut has_unrepeatable, mut programs) = (false, Vec::new());
+                let mut has_unrepeatable = false;
+                let mut programs = Vec::new();
                 let mut log = LogReader::open(&path)?;
                 log.go_to(from)?;
                 log.each_statement(end, archived, |statement| {
@@ -172,7 +177,8 @@ impl RunningMysql {
         files: &[String],
         transaction: u64,
     ) -> Result<(String, u64), EngineError> {
-        let (flavour, own) = (self.flavour(), self.config().await.server_id);
+        let flavour = self.flavour();
+        let own = self.config().await.server_id;
         for file in files.iter().rev() {
             let query = format!("SHOW BINLOG EVENTS IN {} LIMIT 3", literal(file)?);
             let events = self.ask_log(DOING, &query).await?;

@@ -90,7 +90,8 @@ impl RunningMysql {
     }
 
     pub(crate) async fn copy_by_tool(&self, to: &MysqlServer) -> Result<(), EngineError> {
-        let (from, data) = (self.paths().data(), to.paths().data());
+        let from = self.paths().data();
+        let data = to.paths().data();
         let command = self.backup_command(to, &data)?;
         write_behind(&data, run_beside(to.host(), self.paths(), TOOL, command)).await?;
         let completed = blocking(move || complete(&from, &data)).await;
@@ -122,7 +123,8 @@ impl MysqlServer {
     /// # Errors
     /// [`EngineError::DataUnusable`] without the tool; [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`].
     pub async fn prepare_copy(&self) -> Result<(), EngineError> {
-        let (install, data) = (&self.host().install, self.paths().data());
+        let install = &self.host().install;
+        let data = self.paths().data();
         if install.lacks_backup_tool() {
             let why = format!("this snapshot needs {TOOL}: install it beside the server");
             return Err(EngineError::DataUnusable { data, why });

@@ -251,7 +251,9 @@ impl LogReader {
         self.read.resize(HEADER_BYTES, 0);
         self.file.read_exact(&mut self.read)?;
         let number = |at: usize| Fields(&self.read[at..]).number(4).unwrap_or_default();
-        let (second, kind, bytes) = (number(0), self.read[4], number(9));
+        let second = number(0);
+        let kind = self.read[4];
+        let bytes = number(9);
         if bytes < HEADER_BYTES as u64 || self.at + bytes > self.length {
             return Ok(None);
         }
@@ -294,7 +296,8 @@ impl LogReader {
         known: u64,
         mut note: impl FnMut(&Statement<'_>),
     ) -> io::Result<()> {
-        let (mut count, mut is_new) = (None, true);
+        let mut count = None;
+        let mut is_new = true;
         while let Some(event) = self.next_event()? {
             match event {
                 _ if self.position() >= end => break,
@@ -343,7 +346,8 @@ impl LogReader {
 
 fn statement(mut body: Fields<'_>) -> Option<Statement<'_>> {
     let _thread_and_seconds = body.bytes(8)?;
-    let (database_bytes, _error) = (body.number(1)?, body.number(2)?);
+    let database_bytes = body.number(1)?;
+    let _error = body.number(2)?;
     let settings_bytes = body.number(2)?;
     // Both engines write the session's switches first, under the key 0, and then its mode under the key 1.
     let sql_mode = match body.bytes(settings_bytes)? {
@@ -375,7 +379,8 @@ fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
     /// In this server's time of the commit: that of the server where the transaction began follows.
     const HAS_ORIGINAL: u64 = 1 << 55;
     let _flags = body.bytes(1)?;
-    let (server, number) = (hex::encode(body.bytes(16)?), body.number(8)?);
+    let server = hex::encode(body.bytes(16)?);
+    let number = body.number(8)?;
     let _logical_clock = body.bytes(17)?;
     let time_us = match body.number(7)? {
         own if own & HAS_ORIGINAL == 0 => own,
@@ -401,7 +406,8 @@ fn mysql_previous(mut body: Fields<'_>) -> Option<GtidSet> {
     for _ in 0..body.number(8)? {
         let server = hex::encode(body.bytes(16)?);
         for _ in 0..body.number(8)? {
-            let (first, after_last) = (body.number(8)?, body.number(8)?);
+            let first = body.number(8)?;
+            let after_last = body.number(8)?;
             set.add(&server, (first, after_last.checked_sub(1)?));
         }
     }

@@ -6,8 +6,8 @@ use std::fmt;
 use quorate_engines::EngineError;
 
 use crate::flavour::Flavour;
-use crate::look_through::look_through;
 use crate::running::RunningMysql;
+use crate::scan_through::scan_through;
 use crate::words::Words;
 
 /// The comment on the `DROP` that MariaDB logs when a `CREATE OR REPLACE TABLE` drops the old table and then fails.
@@ -62,7 +62,7 @@ impl fmt::Display for Caveat {
 /// [`EngineError::Io`], [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn logged_caveats(server: &RunningMysql) -> Result<BTreeSet<Caveat>, EngineError> {
     const DOING: &str = "look for routines of other definers";
-    let mut found = look_through(server, caveat_of, Ok).await?;
+    let mut found = scan_through(server, caveat_of, Ok).await?;
     // The log names a definer for every routine, and not who created it.
     if found.contains(&Caveat::RoutineOfAnother) && server.ask(DOING, UNGRANTED).await?.is_empty() {
         found.remove(&Caveat::RoutineOfAnother);
@@ -102,7 +102,8 @@ fn caveat_of(flavour: Flavour, statement: &[u8]) -> Option<Caveat> {
 }
 
 fn caveat_of_table(words: Words<'_>) -> Option<Caveat> {
-    let (mut previous, mut is_bigint) = (String::new(), false);
+    let mut previous = String::new();
+    let mut is_bigint = false;
     for word in words.filter(|word| word != "=") {
         match (&*previous, word.trim_start_matches('`')) {
             ("engine", "memory" | "heap") => return Some(Caveat::MemoryTable),

@@ -78,7 +78,8 @@ impl RunningMysql {
             Flavour::Mariadb => None,
             Flavour::Mysql => Some(self.log_end("").await?),
         };
-        let (from, tables) = (from.unwrap_or_default(), reader.tables().await?);
+        let from = from.unwrap_or_default();
+        let tables = reader.tables().await?;
         let is_due =
             |table: &&Table| (&table.database, &table.name) >= (&from.database, &from.table);
         for table in tables.iter().filter(is_due) {
@@ -120,7 +121,8 @@ impl RunningMysql {
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
     pub async fn compare(&self, sums: &Checksums) -> Result<Comparison, EngineError> {
-        let (session, mut answers) = (self.session(), Vec::new());
+        let session = self.session();
+        let mut answers = Vec::new();
         session.ask(DOING, SESSION).await?;
         for part in &sums.parts {
             let rows = session.ask_within(SLOW_MAX, DOING, &part.query).await;
@@ -137,7 +139,8 @@ impl Reader {
             Flavour::Mariadb => "SET SESSION max_statement_time = 2",
             Flavour::Mysql => "SET SESSION max_execution_time = 2000",
         };
-        let (held, definitions) = (server.session(), server.session());
+        let held = server.session();
+        let definitions = server.session();
         for sql in [
             SESSION,
             limit,
@@ -248,7 +251,8 @@ impl Reader {
             identifier(&table.database),
             identifier(&table.name)
         );
-        let (mut range, mut next) = (vec![String::from("TRUE")], None);
+        let mut range = vec![String::from("TRUE")];
+        let mut next = None;
         if let Some(key) = self.key(table).await? {
             let rows = (PART_BYTES / table.row_bytes.max(1)).clamp(1, PART_ROWS_MAX);
             let above = from

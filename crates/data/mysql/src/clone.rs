@@ -32,7 +32,8 @@ impl RunningMysql {
 
     /// Answers for what clients may have had to wait.
     pub(crate) async fn copy_by_plugin(&self, to: CopyPlace) -> Result<Option<Wait>, EngineError> {
-        let (from, data) = (self.paths().data(), to.server.paths().data());
+        let from = self.paths().data();
+        let data = to.server.paths().data();
         let aside = to.server.paths().root().join("other-tables");
         let has_others = self.clone_with_others(&data, &aside).await?;
         // Only a server that has recovered the clone can tell which transactions it has.
@@ -58,7 +59,8 @@ impl RunningMysql {
     ///
     /// The plugin does not tell its moment beforehand, so those tables take no writes for all of its time.
     async fn clone_with_others(&self, data: &Path, aside: &Path) -> Result<bool, EngineError> {
-        let (others, locks) = (self.tables_without_transactions().await?, self.session());
+        let others = self.tables_without_transactions().await?;
+        let locks = self.session();
         if !others.is_empty() {
             let lock = format!("FLUSH TABLES {} WITH READ LOCK", others.join(", "));
             for sql in [WAIT, &lock] {
@@ -78,7 +80,8 @@ impl RunningMysql {
         );
         write_behind(data, self.session().ask_within(CLONE_MAX, DOING, &clone)).await?;
         if !others.is_empty() {
-            let (from, to) = (self.paths().data(), aside.to_owned());
+            let from = self.paths().data();
+            let to = aside.to_owned();
             let copied =
                 blocking(move || copy_tree(&from, &to, |path| !is_of_other_engine(&from, path)));
             copied.await.map_err(EngineError::io(DOING))?;

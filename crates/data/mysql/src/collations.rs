@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn the_index_has_one_collation_more_and_all_else_is_the_installations() {
         let place = tempfile::tempdir().unwrap();
-        let (own, modules) = (place.path().join("own"), place.path().join("modules"));
+        let own = place.path().join("own");
+        let modules = place.path().join("modules");
         fs::create_dir(&own).unwrap();
         fs::write(own.join("latin2.xml"), "latin2").unwrap();
         fs::write(own.join(INDEX), "<charsets>\n</charsets>\n").unwrap();

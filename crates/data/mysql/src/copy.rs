@@ -69,7 +69,8 @@ impl RunningMysql {
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`], [`EngineError::Tool`], [`EngineError::Mysql`].
     pub async fn copy(&self, to: CopyPlace, pausing: Pausing) -> Result<Option<Wait>, EngineError> {
-        let (data, keeps_log) = (to.server.paths().data(), to.keeps_log);
+        let data = to.server.paths().data();
+        let keeps_log = to.keeps_log;
         let wait = self.copy_with_log(to, pausing).await?;
         if !keeps_log {
             let dropped = blocking(move || drop_old_log(&data)).await;
@@ -205,7 +206,8 @@ mod tests {
 
     #[test]
     fn a_copy_gets_the_log_up_to_its_position() {
-        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let from = tempfile::tempdir().unwrap();
+        let to = tempfile::tempdir().unwrap();
         let index = "./binlog.1\n./binlog.2\n./binlog.3\n./binlog.4\n";
         fs::write(from.path().join("binlog.index"), index).unwrap();
         for name in ["binlog.2", "binlog.3", "binlog.4"] {

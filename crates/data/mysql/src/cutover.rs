@@ -93,7 +93,8 @@ impl Cutover for RunningMysql {
     }
 
     async fn subscribe(&self, wanted: &Subscription<'_>) -> Result<Option<String>, EngineError> {
-        let (host, port) = (wanted.source.ip(), wanted.source.port());
+        let host = wanted.source.ip();
+        let port = wanted.source.port();
         if self
             .value(&format!(
                 "SELECT 1 FROM {SOURCE} WHERE host = '{host}' AND port = {port}"
@@ -156,13 +157,15 @@ impl Cutover for RunningMysql {
     }
 
     async fn tables(&self) -> Result<Vec<TableSpec>, EngineError> {
-        let (session, mut tables) = (self.session(), Vec::new());
+        let session = self.session();
+        let mut tables = Vec::new();
         let listed = format!(
             "SELECT table_schema, table_name, data_length, engine FROM information_schema.tables WHERE table_type <> 'SEQUENCE' AND engine IN ('{}') AND {OF_USERS}",
             KEEP_ROWS.join("', '")
         );
         for row in session.ask_within(SCAN_MAX, DOING, &listed).await? {
-            let (database, name) = (column(&row, 0), identifier(&column(&row, 1)));
+            let database = column(&row, 0);
+            let name = identifier(&column(&row, 1));
             let stored = format!(
                 "SHOW COLUMNS FROM {}.{name} WHERE COALESCE(Extra, '') NOT LIKE '% GENERATED%'",
                 identifier(&database)

@@ -96,11 +96,14 @@ pub(crate) async fn wake_events(
             |is_enabled| if is_enabled { "ENABLE" } else { "DISABLE" },
         );
         let (user, host) = definer.rsplit_once('@').unwrap_or((&definer, "%"));
-        let (user, host) = (literal(user)?, literal(host)?);
-        let (db, name) = (identifier(&db), identifier(&name));
+        let user = literal(user)?;
+        let host = literal(host)?;
+        let db = identifier(&db);
+        let name = identifier(&name);
         // Whoever alters an event becomes its definer otherwise, and gives it the settings of the session.
         let wake = format!("ALTER DEFINER = {user}@{host} EVENT {db}.{name} {status}");
-        let (mode, collation) = (literal(&mode)?, literal(&collation)?);
+        let mode = literal(&mode)?;
+        let collation = literal(&collation)?;
         let mut settings = format!("SET sql_mode = {mode}, collation_connection = {collation}");
         // Any other statement must be read as the UTF-8 that it is.
         if wake.is_ascii() {

@@ -138,7 +138,7 @@ impl MysqlInstall {
     ///
     /// # Errors
     /// [`EngineError::ServerMissing`] when the program is gone.
-    pub fn look_again(&self) -> Result<MysqlInstall, EngineError> {
+    pub fn poll_again(&self) -> Result<MysqlInstall, EngineError> {
         let text = said(&self.place, &self.server);
         let told = text.as_deref().and_then(parse_version);
         let own = told.filter(|(flavour, _)| *flavour == self.flavour);

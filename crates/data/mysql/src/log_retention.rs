@@ -99,7 +99,8 @@ async fn measure_files(server: &RunningMysql) -> Result<Vec<LogFile>, EngineErro
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 about => about?,
             };
-            let (bytes, age) = (about.len(), about.modified()?.elapsed().unwrap_or_default());
+            let bytes = about.len();
+            let age = about.modified()?.elapsed().unwrap_or_default();
             files.push(LogFile { name, bytes, age });
         }
         Ok(files)

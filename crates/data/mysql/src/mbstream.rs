@@ -229,7 +229,8 @@ mod tests {
     }
 
     fn payload(path: &str, at: u64, text: &str) -> Vec<u8> {
-        let (bytes, at) = ((text.len() as u64).to_le_bytes(), at.to_le_bytes());
+        let bytes = (text.len() as u64).to_le_bytes();
+        let at = at.to_le_bytes();
         let body = [&bytes[..], &at, &[0; 4], text.as_bytes()].concat();
         chunk(PAYLOAD, path, &body)
     }

@@ -39,7 +39,8 @@ impl AdminAccount {
 
     /// The statements that make it. They name the hash: users may have installed a policy that judges passwords in clear text.
     pub(crate) fn statements(&self) -> Vec<String> {
-        let (name, hash) = (format!("{ADMIN_USER}@localhost"), &self.hash);
+        let name = format!("{ADMIN_USER}@localhost");
+        let hash = &self.hash;
         let mut statements = match self.flavour {
             Flavour::Mariadb => vec![format!(
                 "CREATE OR REPLACE USER {name} IDENTIFIED BY PASSWORD '{hash}'"

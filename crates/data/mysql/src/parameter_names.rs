@@ -30,7 +30,8 @@ pub(crate) fn fitting(
         Flavour::Mariadb => &["TIME_TRUNCATE_FRACTIONAL"],
         Flavour::Mysql => &["NO_AUTO_CREATE_USER", "TIME_ROUND_FRACTIONAL"],
     };
-    let (mut fitting, mut lacking) = (BTreeMap::new(), Vec::new());
+    let mut fitting = BTreeMap::new();
+    let mut lacking = Vec::new();
     for (asked, value) in parameters {
         let name = asked.replace('-', "_");
         let (name, value) = match name.as_str() {

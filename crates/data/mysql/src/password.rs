@@ -145,7 +145,9 @@ fn printed(sum: &[u8; 32]) -> String {
             text.push(char::from(DIGITS[at as usize]));
         }
     };
-    let (mut a, mut b, mut c) = (0, 10, 20);
+    let mut a = 0;
+    let mut b = 10;
+    let mut c = 20;
     for _ in 0..10 {
         print([sum[a], sum[b], sum[c]], 4);
         (a, b, c) = (c + 1, a + 1, b + 1);

@@ -247,11 +247,10 @@ impl Plugin {
 /// What the server's loader misses for a plugin, as `ldd` would say it: the server's C library may be older than ours. A server
 /// that is given such a plugin starts without it.
 fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
-    let (install, plugin) = (&host.install, plugin.to_string_lossy());
-    let (preload, server) = (
-        format!("LD_PRELOAD={plugin}"),
-        install.server.to_string_lossy(),
-    );
+    let install = &host.install;
+    let plugin = plugin.to_string_lossy();
+    let preload = format!("LD_PRELOAD={plugin}");
+    let server = install.server.to_string_lossy();
     // The options are for a loader that does not trace, and runs the program.
     let args = [
         "LD_TRACE_LOADED_OBJECTS=1",

@@ -134,7 +134,8 @@ impl Relay {
         let path = self.folder.join(&name);
         let mut out = BufWriter::with_capacity(1 << 20, File::create(&path)?);
         out.write_all(&MAGIC)?;
-        let (mut is_wanted, mut has_any) = (false, false);
+        let mut is_wanted = false;
+        let mut has_any = false;
         let left = loop {
             match log.next_event()? {
                 None => break Left::ForNextFile,

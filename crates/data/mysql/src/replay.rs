@@ -23,7 +23,7 @@ use crate::server::MysqlServer;
 
 pub(crate) const START_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) const STOP_MAX: Duration = Duration::from_secs(600);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_EVERY: Duration = Duration::from_millis(50);
 const DOING: &str = "replay the binary log";
 /// What the servers call the relay logs of the channel `restore`. A channel of its own meets no note that came with the copy.
 const RELAY_STEM: &str = "relay-restore";
@@ -116,7 +116,8 @@ impl MysqlServer {
         };
         let running = self.launch(config, admin_password).await?;
         running.wait_ready(START_MAX).await?;
-        let (data, has) = (self.paths().data(), transactions_of(&running).await?);
+        let data = self.paths().data();
+        let has = transactions_of(&running).await?;
         let relay = blocking(move || Relay::write((&data, RELAY_STEM), &legs, has, until)).await;
         let relay = relay.map_err(EngineError::io("read the archived log"))?;
         if !relay.files.is_empty() {
@@ -133,7 +134,8 @@ impl MysqlServer {
     }
 
     fn list_relay_logs(&self, relay: &Relay) -> Result<(), EngineError> {
-        let (data, mut index) = (self.paths().data(), String::new());
+        let data = self.paths().data();
+        let mut index = String::new();
         for name in &relay.files {
             let given = self.account().chown(&data.join(name));
             given.map_err(EngineError::io(DOING))?;
@@ -155,7 +157,9 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
             .run(DOING, "SET GLOBAL replica_parallel_workers = 0")
             .await?;
     }
-    let (change, first, changed) = (channel.change, &relay.files[0], channel.changed);
+    let change = channel.change;
+    let first = &relay.files[0];
+    let changed = channel.changed;
     let data = server.paths().data();
     let sizes = || -> Vec<_> {
         let size = |name| fs::metadata(data.join(name)).ok().map(|file| file.len());
@@ -175,7 +179,7 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
     }
     server.run(DOING, channel.start).await?;
     while !has_applied(server, &channel, relay).await? {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
     for sql in channel.end {
         server.ask_within(STOP_MAX, DOING, sql).await?;

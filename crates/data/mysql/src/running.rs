@@ -18,19 +18,19 @@ use crate::external::Applying;
 use crate::flavour::Flavour;
 use crate::install::{MysqlInstall, MysqlVersion};
 use crate::log_retention::Started;
-use crate::look_through::LookedThrough;
 use crate::own_accounts::{AccountWatch, AdminAccount};
 use crate::parameter_names::READ_ONLY;
 use crate::parameters::Outcome;
 use crate::paths::MysqlPaths;
 use crate::repair::repair_tables;
+use crate::scan_through::ScannedThrough;
 use crate::standby::{NO_SUCH_THREAD, waits};
 use crate::unrepeatable::DIFFERS;
 use crate::{ADMIN_USER, memory_tables};
 
 /// The pause between two looks at a server grows from the first to the second.
-const LOOK_PAUSE_MIN: Duration = Duration::from_millis(5);
-const LOOK_PAUSE_MAX: Duration = Duration::from_millis(50);
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
+const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// How long a server that is to stop may take to end its commits and send its followers away.
 const QUIET_MAX: Duration = Duration::from_secs(1);
@@ -55,7 +55,7 @@ pub struct RunningMysql {
     log_admin: AdminConnection,
     account_watch: AccountWatch,
     /// For statements that a follower applies with another result than its source.
-    looked_through: Mutex<Option<LookedThrough>>,
+    scanned_through: Mutex<Option<ScannedThrough>>,
     /// The last attempt to follow a server outside.
     applying: Mutex<Option<Applying>>,
 }
@@ -94,7 +94,7 @@ impl RunningMysql {
             config: Mutex::new(config),
             additions,
             started,
-            looked_through: Mutex::new(None),
+            scanned_through: Mutex::new(None),
             lacks_memory_rows,
             process,
             install,
@@ -119,8 +119,8 @@ impl RunningMysql {
         &self.account
     }
 
-    pub(crate) fn looked_through(&self) -> &Mutex<Option<LookedThrough>> {
-        &self.looked_through
+    pub(crate) fn scanned_through(&self) -> &Mutex<Option<ScannedThrough>> {
+        &self.scanned_through
     }
 
     pub(crate) fn account_watch(&self) -> &AccountWatch {
@@ -204,7 +204,7 @@ impl RunningMysql {
     /// administrator.
     pub async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
         let since = Instant::now();
-        let mut pause = LOOK_PAUSE_MIN;
+        let mut pause = POLL_PAUSE_MIN;
         loop {
             if let Some(kind) = self.process.exit() {
                 return Err(self.process.explain_end(&kind));
@@ -240,7 +240,7 @@ impl RunningMysql {
                 }
             }
             tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(LOOK_PAUSE_MAX);
+            pause = (pause * 2).min(POLL_PAUSE_MAX);
         }
     }
 

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use quorate_engines::guard::{GuardProgram, Signal};
-use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits, View};
+use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits, MountView};
 
 use crate::additions::Additions;
 use crate::admin::plain_session;
@@ -36,8 +36,9 @@ pub struct MysqlHost {
 impl MysqlHost {
     /// The programs' view of the file system: of the host the member's folder, its socket's, and what servers get beside
     /// their installations.
-    pub(crate) fn view(&self, paths: &MysqlPaths) -> View {
-        let (folder, socket) = (paths.home(), paths.folder().socket());
+    pub(crate) fn view(&self, paths: &MysqlPaths) -> MountView {
+        let folder = paths.home();
+        let socket = paths.folder().socket();
         let MysqlInstall {
             place,
             server,
@@ -95,7 +96,8 @@ impl MysqlServer {
         config: MysqlConfig,
         admin_password: &str,
     ) -> Result<RunningMysql, EngineError> {
-        let (paths, account) = (&self.paths, &self.host.account);
+        let paths = &self.paths;
+        let account = &self.host.account;
         if !paths.holds_data() {
             return Err(EngineError::DataUnusable {
                 data: paths.data(),

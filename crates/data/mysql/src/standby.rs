@@ -27,7 +27,7 @@ pub(crate) const MYSQL_FOREVER_MS: &str = "4294967295";
 /// How long a commit may wait for a follower that may still be far behind.
 const LISTEN_MS: &str = "100";
 const ONCE_MAX: Duration = Duration::from_millis(200);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_EVERY: Duration = Duration::from_millis(10);
 /// What the writer asks a standby by, as at AWS. A row, as a commit that is undone takes all that was logged after it along, and
 /// nothing but rows can be undone.
 const HEARTBEATS: &str = "CREATE TABLE IF NOT EXISTS mysql.rds_heartbeat2 (id INT NOT NULL PRIMARY KEY, value BIGINT) \
@@ -174,7 +174,7 @@ async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
         if after.is_on && after.alone == before.alone {
             return Ok(());
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 

@@ -21,7 +21,7 @@ use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 
 /// How long a server may take to stand still: its threads finish what the kernel does for them.
 const STAND_MAX: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(1);
+const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// A server that stands still until this is dropped.
 struct Standing(Pid);
@@ -35,7 +35,7 @@ impl Standing {
             if since.elapsed() > STAND_MAX {
                 return Err(io::Error::other("the server did not pause"));
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_EVERY);
         }
         Ok(standing)
     }
@@ -66,7 +66,8 @@ fn stands(pid: Pid) -> io::Result<bool> {
 impl RunningMysql {
     /// Copies the data folder to `to`. Clients wait meanwhile.
     pub(crate) async fn copy_still(&self, to: &Path) -> Result<(), EngineError> {
-        let (from, to) = (self.paths().data(), to.to_path_buf());
+        let from = self.paths().data();
+        let to = to.to_path_buf();
         let pid = self.process().pid().and_then(|pid| i32::try_from(pid).ok());
         let gone = || EngineError::NotRunning {
             detail: String::from("it has no process"),

@@ -26,10 +26,8 @@ const END_POLL: Duration = Duration::from_millis(10);
 pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, EngineError> {
     let process = server.process();
     let pid = process.pid().ok_or_else(|| process.not_running())?;
-    let (folder, account) = (
-        server.paths().tmp(),
-        server.account().of(server.paths().root()),
-    );
+    let folder = server.paths().tmp();
+    let account = server.account().of(server.paths().root());
     let measured = blocking(move || {
         let nameless = match nameless_bytes(pid) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
@@ -75,7 +73,8 @@ fn bytes_if_nameless(descriptor: &Path) -> io::Result<u64> {
 
 /// A container's root lacks `CAP_SYS_PTRACE`, so it looks as the engine's account. Only one short-lived thread takes those ids.
 fn nameless_bytes_as(account: &EngineAccount, pid: u32) -> io::Result<u64> {
-    let (uid, gid) = (Uid::from_raw(account.uid()), Gid::from_raw(account.gid()));
+    let uid = Uid::from_raw(account.uid());
+    let gid = Gid::from_raw(account.gid());
     let thread = std::thread::Builder::new().spawn(move || {
         setfsgid(gid);
         setfsuid(uid);

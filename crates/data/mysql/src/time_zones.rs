@@ -140,7 +140,8 @@ impl Changes {
 
     fn write(&self, id: usize, tables: &mut Tables) -> Result<(), EngineError> {
         for (number, (seconds, is_dst, name)) in self.kinds.iter().enumerate() {
-            let (is_dst, name) = (u8::from(*is_dst), literal(name)?);
+            let is_dst = u8::from(*is_dst);
+            let name = literal(name)?;
             let row = format!("({id},{number},{seconds},{is_dst},{name})");
             tables.kinds.push(row);
         }

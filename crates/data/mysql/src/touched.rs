@@ -40,7 +40,8 @@ impl Touched {
     /// Reads the log from the window's beginning to its present end. Blocks.
     pub(crate) fn read(data: &Path, window: &Window) -> io::Result<Touched> {
         let (first, start) = end_of(data, &window.before)?;
-        let (mut touched, mut is_seen) = (Touched::default(), true);
+        let mut touched = Touched::default();
+        let mut is_seen = true;
         let mut is_unsure = window.unsure_until.is_some();
         let mut is_near = true;
         for file in log_files(data)?.iter().skip_while(|file| **file != first) {

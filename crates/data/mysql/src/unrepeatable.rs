@@ -12,8 +12,8 @@ use std::fs;
 use quorate_engines::EngineError;
 
 use crate::flavour::Flavour;
-use crate::look_through::look_through;
 use crate::running::RunningMysql;
+use crate::scan_through::scan_through;
 use crate::words::Words;
 
 /// For users: why a copy or a chain of log ends.
@@ -45,7 +45,7 @@ const FUNCTIONS: [&str; 14] = [
 /// [`EngineError::Io`].
 pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineError> {
     let mark = server.paths().data().join(DIFFERS);
-    look_through(server, find, move |found| {
+    scan_through(server, find, move |found| {
         if !found.is_empty() {
             fs::File::create(&mark)?.sync_all()?;
         }
@@ -59,7 +59,7 @@ pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineEr
 /// # Errors
 /// [`EngineError::Io`].
 pub async fn has_logged_unrepeatable(server: &RunningMysql) -> Result<bool, EngineError> {
-    look_through(server, find, |found| Ok(!found.is_empty())).await
+    scan_through(server, find, |found| Ok(!found.is_empty())).await
 }
 
 fn find(flavour: Flavour, statement: &[u8]) -> Option<()> {
@@ -75,7 +75,9 @@ pub(crate) fn is_unrepeatable(flavour: Flavour, statement: &[u8]) -> bool {
     if !alters || !words.by_ref().take(3).any(|word| word == "table") {
         return false;
     }
-    let (mut depth, mut adds, mut in_default) = (0_u32, false, false);
+    let mut depth = 0_u32;
+    let mut adds = false;
+    let mut in_default = false;
     let mut previous = String::new();
     while let Some(word) = words.next() {
         let next = words.peek().map_or("", String::as_str);

@@ -97,7 +97,8 @@ impl MysqlUpgrade {
     /// [`EngineError::ExitedEarly`] with the server's words when the version does not take the data; [`EngineError::Tool`],
     /// [`EngineError::NoSpace`], [`EngineError::Io`].
     pub async fn bring_over(&self, admin_password: &str) -> Result<(), EngineError> {
-        let (from, to) = (self.from.data(), self.later.paths().data());
+        let from = self.from.data();
+        let to = self.later.paths().data();
         let doing = format!("copy {}", from.display());
         let copied = blocking(move || copy_tree(&from, &to, |_| false)).await;
         copied.map_err(EngineError::io(doing))?;

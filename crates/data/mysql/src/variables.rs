@@ -124,7 +124,8 @@ impl RunningMysql {
         let help = help
             .expect("running a program does not panic")
             .map_err(EngineError::io(DOING))?;
-        let (options, mut all) = (options_of(&help), Vec::new());
+        let options = options_of(&help);
+        let mut all = Vec::new();
         for row in self.ask(DOING, QUERY).await? {
             let [name, value, min, max] = texts(&row);
             let refusal = self

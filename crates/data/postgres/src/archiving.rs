@@ -19,7 +19,7 @@ pub const ARCHIVE_SLOT: &str = "quorate_archive";
 pub(crate) const LOG_FOLDER: &str = "pg_wal";
 /// An empty transaction reaches the disk with the next round of the server's log writer.
 const FLUSH_MAX: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 const ENDED: &str = "SELECT pg_current_snapshot()::text";
 
 impl RunningPostgres {
@@ -65,7 +65,7 @@ impl RunningPostgres {
                     waited_ms: millis(FLUSH_MAX),
                 });
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         Ok((place, ended))
     }

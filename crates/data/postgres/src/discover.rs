@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_engines::{EngineError, EngineRoot, Place, View, said_by};
+use quorate_engines::{EngineError, EngineRoot, MountView, Place, said_by};
 
 /// The programs without which an installation is of no use here.
 const PROGRAMS: [&str; 6] = [
@@ -71,7 +71,7 @@ impl PostgresInstall {
     /// [`EngineError::NotInstalled`] names the program that is missing, or the version that cannot
     /// be read.
     pub fn open(bin: &Path) -> Result<PostgresInstall, EngineError> {
-        PostgresInstall::look(Place::default(), bin)
+        PostgresInstall::inspect(Place::default(), bin)
     }
 
     /// The complete installations of a root, newest version first.
@@ -87,7 +87,7 @@ impl PostgresInstall {
         for bin in bins.filter(|bin| place.is_file(&bin.join("postgres"))) {
             root.check_program(&bin.join("postgres"))?;
             root.check_locales()?;
-            let install = PostgresInstall::look(place.clone(), &bin).map_err(|e| match e {
+            let install = PostgresInstall::inspect(place.clone(), &bin).map_err(|e| match e {
                 EngineError::NotInstalled { detail } => root.refuse(detail),
                 other => other,
             })?;
@@ -103,15 +103,15 @@ impl PostgresInstall {
     ///
     /// # Errors
     /// As [`PostgresInstall::open`].
-    pub fn look_again(&self) -> Result<PostgresInstall, EngineError> {
+    pub fn poll_again(&self) -> Result<PostgresInstall, EngineError> {
         // A client may be waiting for this start, and asking the program takes tens of milliseconds.
         if self.stamp.is_some() && self.stamp == self.place.stamp(&self.bin.join("postgres")) {
             return Ok(self.clone());
         }
-        PostgresInstall::look(self.place.clone(), &self.bin)
+        PostgresInstall::inspect(self.place.clone(), &self.bin)
     }
 
-    fn look(place: Place, bin: &Path) -> Result<PostgresInstall, EngineError> {
+    fn inspect(place: Place, bin: &Path) -> Result<PostgresInstall, EngineError> {
         let wrong = |detail: String| EngineError::NotInstalled { detail };
         if let Some(missing) = PROGRAMS.iter().find(|name| !place.is_file(&bin.join(name))) {
             return Err(wrong(format!("`{}` has no {missing}", bin.display())));
@@ -204,7 +204,7 @@ impl PostgresInstall {
     }
 
     /// What a program below a guard sees, with these folders of the host.
-    pub(crate) fn view(&self, shown: &[&Path]) -> View {
+    pub(crate) fn view(&self, shown: &[&Path]) -> MountView {
         self.place.view(&[&self.program("postgres")], shown)
     }
 

@@ -133,7 +133,8 @@ impl Module {
             }
             Err(why) => {
                 if is_news(&file) {
-                    let (name, loss) = (self.name, self.loss);
+                    let name = self.name;
+                    let loss = self.loss;
                     tracing::warn!(
                         "the module {name} could not be built: {why}. Until it is built and the servers are restarted, {loss}"
                     );

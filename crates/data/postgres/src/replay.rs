@@ -18,7 +18,7 @@ use crate::server::PostgresServer;
 use crate::timelines::{Ancestry, history_file};
 use crate::wal::{Backup, Survey, Wal};
 
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 /// How long the replay of a log may take.
 const REPLAY_MAX: Duration = Duration::from_secs(24 * 3_600);
 const STOP_MAX: Duration = Duration::from_secs(600);
@@ -34,7 +34,7 @@ impl RunningPostgres {
             if let Some(kind) = self.process().exit() {
                 return Err(self.process().explain_end(&kind));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 }
@@ -67,7 +67,7 @@ impl PostgresServer {
         sums: &mut Checksums,
     ) -> Result<(), EngineError> {
         let unreached = || EngineError::Replay {
-            why: String::from("the log does not have the moment of the checksums"),
+            why: String::from("the log does not have the time of the checksums"),
         };
         let seen = Seen::parse(&sums.seen).ok_or_else(unreached)?;
         let read = self.read_log(control, move |wal, backup| {
@@ -84,7 +84,8 @@ impl PostgresServer {
         control: &ControlData,
         read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T> + Send + 'static,
     ) -> Result<T, EngineError> {
-        let (data, consistent_at) = (self.paths().data(), control.min_recovery_end);
+        let data = self.paths().data();
+        let consistent_at = control.min_recovery_end;
         let read = tokio::task::spawn_blocking(move || prepare_log(&data, consistent_at, read));
         let ended = |e| EngineError::io("read the archived log")(io::Error::from(e));
         read.await.map_err(ended)?
@@ -226,7 +227,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let at = |id| folder.path().join(history_file(TimelineId(id)));
         write_ancestors(folder.path()).unwrap();
-        let (first, second) = ("1\t0/3000000\tx\n", "2\t0/5000000\tx\n");
+        let first = "1\t0/3000000\tx\n";
+        let second = "2\t0/5000000\tx\n";
         fs::write(at(4), format!("{first}{second}3\t0/7000000\tx\n")).unwrap();
         write_ancestors(folder.path()).unwrap();
         assert!(!at(1).exists());
@@ -241,10 +243,8 @@ mod tests {
     fn the_last_segment_gets_the_length_of_the_others() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
-        let (whole, part) = (
-            at("000000010000000000000001"),
-            at("000000010000000000000002"),
-        );
+        let whole = at("000000010000000000000001");
+        let part = at("000000010000000000000002");
         for (path, bytes) in [(&whole, 64), (&part, 3), (&at("00000002.history"), 1)] {
             fs::write(path, vec![7; bytes]).unwrap();
         }

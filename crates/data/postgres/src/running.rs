@@ -23,8 +23,8 @@ use crate::modules::Modules;
 use crate::probe::{ask, get, pending_restart};
 
 /// The pause between two looks at a server grows from the first to the second.
-const LOOK_PAUSE_MIN: Duration = Duration::from_millis(10);
-const LOOK_PAUSE_MAX: Duration = Duration::from_millis(50);
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(10);
+const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// A started server.
 #[derive(Debug)]
@@ -113,7 +113,7 @@ impl RunningPostgres {
     /// when it refuses the administrator.
     pub async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
         let since = Instant::now();
-        let mut pause = LOOK_PAUSE_MIN;
+        let mut pause = POLL_PAUSE_MIN;
         let mut phase = String::from("it does not listen yet");
         loop {
             if let Some(kind) = self.process.exit() {
@@ -138,7 +138,7 @@ impl RunningPostgres {
                 }
             }
             tokio::time::sleep(pause).await;
-            pause = (since.elapsed() / 10).clamp(LOOK_PAUSE_MIN, LOOK_PAUSE_MAX);
+            pause = (since.elapsed() / 10).clamp(POLL_PAUSE_MIN, POLL_PAUSE_MAX);
         }
     }
 
@@ -194,7 +194,7 @@ impl RunningPostgres {
                     waited_ms: millis(within),
                 });
             }
-            tokio::time::sleep(LOOK_PAUSE_MIN).await;
+            tokio::time::sleep(POLL_PAUSE_MIN).await;
         }
         self.note_refused(&admin).await
     }
@@ -254,7 +254,7 @@ impl RunningPostgres {
                     waited_ms: millis(within),
                 });
             }
-            tokio::time::sleep((since.elapsed() / 5).clamp(LOOK_PAUSE_MIN, LOOK_PAUSE_MAX)).await;
+            tokio::time::sleep((since.elapsed() / 5).clamp(POLL_PAUSE_MIN, POLL_PAUSE_MAX)).await;
         }
         let mut held = self.config.lock().await;
         let mut config = held.clone();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_engines::guard::{GuardProgram, Signal};
 use quorate_engines::{
     DataState, Deadline, EngineAccount, EngineError, EngineProcess, Launch, Limits, MemberPaths,
-    View,
+    MountView,
 };
 
 use crate::config::PostgresConfig;
@@ -32,7 +32,7 @@ pub struct PostgresHost {
 
 impl PostgresHost {
     /// What the programs see: of the host the member's folder, its socket's, the modules, and the folders in `also`.
-    pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> View {
+    pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> MountView {
         let [folder, socket] = paths.folder().shown();
         self.install
             .view(&[&[folder, socket, &self.modules], also].concat())
@@ -97,7 +97,8 @@ impl PostgresServer {
         config: PostgresConfig,
         lease: Option<Deadline>,
     ) -> Result<RunningPostgres, EngineError> {
-        let (paths, account) = (&self.paths, &self.host.account);
+        let paths = &self.paths;
+        let account = &self.host.account;
         let unusable = |why: &str| EngineError::DataUnusable {
             data: paths.data(),
             why: why.to_owned(),

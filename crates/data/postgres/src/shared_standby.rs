@@ -23,7 +23,7 @@ pub(crate) const PAUSE_COMMAND: &str =
     "echo >../promotion.paused || exit 127; while [ -e ../promotion.paused ]; do sleep 0.005; done";
 const CLIENTS: &str = "pg_stat_activity WHERE backend_type = 'client backend' AND usename <> $1";
 const PAUSED: &str = "promotion.paused";
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// Bytes of log that a standby would replay if it started on this primary's files now.
 ///
@@ -56,7 +56,7 @@ impl RunningPostgres {
             .await?;
             let written = position(&rows[0], 0)?;
             while server_state(&*self.admin().await?).await?.replay < written {
-                tokio::time::sleep(LOOK_EVERY * 10).await;
+                tokio::time::sleep(POLL_EVERY * 10).await;
             }
             Ok(())
         };
@@ -87,7 +87,8 @@ impl RunningPostgres {
         const DOING: &str = "stop following";
         const RECEIVER: &str = "SELECT 1 FROM pg_stat_activity WHERE backend_type = 'walreceiver'";
         let stopped = async {
-            let (mut config, admin) = (self.config().await, self.admin().await?);
+            let mut config = self.config().await;
+            let admin = self.admin().await?;
             config.upstream = None;
             ask(
                 &admin,
@@ -98,7 +99,7 @@ impl RunningPostgres {
             .await?;
             self.reload_and_see(config, within).await?;
             while !ask(&admin, DOING, RECEIVER, &[]).await?.is_empty() {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
             Ok(())
         };
@@ -122,7 +123,7 @@ impl RunningPostgres {
                 if self.process().exit().is_some() {
                     return Err(self.not_running());
                 }
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
             Ok(())
         };
@@ -163,7 +164,7 @@ impl RunningPostgres {
         fs::remove_file(self.paths().root().join(PAUSED)).map_err(EngineError::io(DOING))?;
         let promoted = async {
             while self.in_recovery().await? {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
             Ok(())
         };
@@ -190,7 +191,8 @@ fn field_of(name: &OsStr, at: usize) -> Option<u32> {
 
 /// Checks that the newest timeline begins at the very end of the one before. A server takes any gap in its log for the end.
 pub(crate) fn check_fork(folder: &Path, segment_bytes: u64) -> io::Result<()> {
-    let (mut newest, mut last_segment) = (0, 0);
+    let mut newest = 0;
+    let mut last_segment = 0;
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
         let field = |at| field_of(&name, at);

@@ -86,7 +86,8 @@ impl Ancestry {
         if self.of_segment(at / segment_bytes, segment_bytes) != after.timeline {
             at -= at % segment_bytes;
         }
-        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut bytes = 0;
         let mut timeline = after.timeline;
         while at < end.0 && bytes < bytes_max {
             let segment = at / segment_bytes;

@@ -37,7 +37,8 @@ pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -
                 .filter(|user| can_be_named(user))
                 .map(own)
                 .collect();
-            let (port, member) = (desk.port, &desk.member);
+            let port = desk.port;
+            let member = &desk.member;
             rules.push(format!(
                 "hostssl all         +{TOKEN_ROLE}  all ldap ldapserver=127.0.0.1 ldapport={port} \
                  ldapprefix=\"{BEFORE_USER}\" ldapsuffix=\"{BEFORE_MEMBER}{member}\""

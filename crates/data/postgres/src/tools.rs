@@ -181,9 +181,11 @@ impl PostgresTools {
     pub async fn packed_backup(&self, upstream: &Upstream, file: &Path) -> Result<(), EngineError> {
         self.copy(upstream, &["--format=tar", "--compress=1", "--no-sync"])
             .await?;
-        let (made, file) = (self.paths.copying(), file.to_owned());
+        let made = self.paths.copying();
+        let file = file.to_owned();
         let joined = tokio::task::spawn_blocking(move || {
-            let (data, log) = (made.join("base.tar.gz"), made.join("pg_wal.tar.gz"));
+            let data = made.join("base.tar.gz");
+            let log = made.join("pg_wal.tar.gz");
             fs::rename(data, &file)?;
             image::append(&file, &log, "pg_wal")?;
             fs::remove_file(log)?;
@@ -367,7 +369,8 @@ impl PostgresTools {
 
     /// A finished folder takes its name. The tools have synced what is in it.
     fn take_over(&self) -> Result<(), EngineError> {
-        let (from, to) = (self.paths.copying(), self.paths.data());
+        let from = self.paths.copying();
+        let to = self.paths.data();
         let failed = || EngineError::io(format!("rename {} to {}", from.display(), to.display()));
         durable::remove_tree(&to).map_err(failed())?;
         fs::rename(&from, &to).map_err(failed())?;

@@ -102,7 +102,8 @@ impl<'a> Wal<'a> {
     /// Reads the log from a backup's start to the first transaction that ends after `to`, or to its end. Blocks.
     pub(crate) fn survey(&mut self, backup: Backup, to: Option<UnixMillis>) -> io::Result<Survey> {
         let to_us = to.map(|to| to.0.saturating_sub(YEAR_2000_MS).saturating_mul(1_000));
-        let (mut survey, mut needed) = (Survey::default(), None);
+        let mut survey = Survey::default();
+        let mut needed = None;
         let mut at = backup.start.0;
         while let Some(record) = self.record(&mut at)? {
             let data = |at, bytes| number(record.data()?, at, bytes);
@@ -135,7 +136,9 @@ impl<'a> Wal<'a> {
     pub(crate) fn last_seen(&mut self, backup: Backup, seen: &Seen) -> io::Result<LastSeen> {
         /// Far above the time from a commit's record to its visibility.
         const NEAR_US: u64 = 10_000_000;
-        let (mut last, mut last_us, mut has_unseen) = (LastSeen::default(), 0, false);
+        let mut last = LastSeen::default();
+        let mut last_us = 0;
+        let mut has_unseen = false;
         // Their records have the transaction's number beyond what is read.
         let mut prepared_us = Vec::new();
         let mut at = backup.start.0;
@@ -285,7 +288,8 @@ impl<'a> Wal<'a> {
 impl Record {
     /// The resource manager, and which of its records this is.
     fn kind(&self) -> (u8, u8) {
-        let (info, manager) = (self.head[16], self.head[17]);
+        let info = self.head[16];
+        let manager = self.head[17];
         (manager, info & if manager == XACT { 0x70 } else { 0xF0 })
     }
 

@@ -94,7 +94,8 @@ impl<'a> Lexer<'a> {
     }
 
     fn quoted(&mut self, has_escapes: bool) -> &'a [u8] {
-        let (quote, mut at) = (self.advance(1)[0], 0);
+        let quote = self.advance(1)[0];
+        let mut at = 0;
         while let Some(&byte) = self.rest.get(at) {
             if byte == quote && self.rest.get(at + 1) != Some(&quote) {
                 break;

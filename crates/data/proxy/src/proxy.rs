@@ -62,7 +62,8 @@ impl<S: Server> Proxy for Shared<S> {
     }
 
     async fn serve(&self, role: Role, stream: TcpStream) {
-        let (registration, mut peer) = (self.clients.register(role), Peer::new(stream));
+        let registration = self.clients.register(role);
+        let mut peer = Peer::new(stream);
         let Err(failure) = S::serve(self, &registration.client, &mut peer).await else {
             return;
         };

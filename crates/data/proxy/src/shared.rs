@@ -170,7 +170,9 @@ impl<S: Server> Shared<S> {
         login: &Arc<Login>,
         limit: Duration,
     ) -> Result<Lease<S>> {
-        let (pool, began, mut first_refusal) = (self.pool(role), Instant::now(), None);
+        let pool = self.pool(role);
+        let began = Instant::now();
+        let mut first_refusal = None;
         if !pool.has_waiters() && pool.route.borrow().targets.is_empty() {
             self.host.wake(role);
         }
@@ -195,7 +197,8 @@ impl<S: Server> Shared<S> {
 
     /// Connects a lease. After a passing failure it pauses with the lease held, which bounds the rate of all clients' attempts.
     async fn fill(&self, lease: &mut Lease<S>, first_refusal: &mut Option<Instant>) -> Result<()> {
-        let (address, login) = (lease.server.address, lease.login.clone());
+        let address = lease.server.address;
+        let login = lease.login.clone();
         let failure = match self.connect(address, &login).await {
             Ok(connection) => {
                 lease.connected(connection);

@@ -136,7 +136,8 @@ impl Allocator {
 
     /// Gives pages back.
     pub(crate) fn give(&mut self, run: Run) {
-        let (mut start, mut len) = (run.start, run.len);
+        let mut start = run.start;
+        let mut len = run.len;
         if let Some((&before, &pages)) = self.free.range(..start).next_back() {
             assert!(before + pages <= start, "pages are given back once");
             if before + pages == start {

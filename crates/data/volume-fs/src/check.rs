@@ -96,7 +96,9 @@ fn reach(state: &State) -> Result<(), FsError> {
         if inode.links > 1 {
             return wrong(format!("folder {ino} has {} names", inode.links));
         }
-        let (mut at, mut parent, mut depth) = (*ino, folder.parent, 0);
+        let mut at = *ino;
+        let mut parent = folder.parent;
+        let mut depth = 0;
         while at != ROOT && parent != 0 {
             at = parent;
             let above = state.inode(at)?.folder.as_ref();

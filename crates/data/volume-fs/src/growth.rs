@@ -65,7 +65,8 @@ mod tests {
         let files = FileSystem::open_or_format(pages.clone()).unwrap();
         for round in 0..gib / SIDE_BY_SIDE {
             let make = |table| {
-                let (name, owner) = (format!("{table}.{round}"), Owner { uid: 0, gid: 0 });
+                let name = format!("{table}.{round}");
+                let owner = Owner { uid: 0, gid: 0 };
                 files
                     .make(Ino::ROOT, name.as_bytes(), 0o100_600, 0, owner)
                     .unwrap()

@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn half_a_page_opens_a_hold_and_its_rest_ends_it() {
-        let (mut holds, now) = (Holds::default(), Instant::now());
+        let mut holds = Holds::default();
+        let now = Instant::now();
         holds.written(5, (PAGE, PAGE + 4096), 1, PAGE, now);
         assert!(!holds.none_open());
         holds.written(5, (PAGE + 4096, PAGE + 5000), 1, PAGE, now);
@@ -134,7 +135,8 @@ mod tests {
 
     #[test]
     fn appends_inside_a_page_and_whole_pages_open_none() {
-        let (mut holds, now) = (Holds::default(), Instant::now());
+        let mut holds = Holds::default();
+        let now = Instant::now();
         holds.written(5, (100, 200), 1, PAGE, now);
         holds.written(5, (0, 2 * PAGE), 1, PAGE, now);
         assert!(holds.none_open());
@@ -142,7 +144,8 @@ mod tests {
 
     #[test]
     fn another_thread_ends_nothing_but_the_same_one_does() {
-        let (mut holds, now) = (Holds::default(), Instant::now());
+        let mut holds = Holds::default();
+        let now = Instant::now();
         holds.written(5, (0, 100), 1, PAGE, now);
         holds.end_of_thread(2);
         assert!(!holds.none_open());
@@ -152,7 +155,8 @@ mod tests {
 
     #[test]
     fn time_ends_holds_and_old_chains_take_no_more() {
-        let (mut holds, now) = (Holds::default(), Instant::now());
+        let mut holds = Holds::default();
+        let now = Instant::now();
         holds.written(5, (0, 100), 1, PAGE, now);
         let later = now + Duration::from_millis(CHAIN_MS_MAX + 1);
         assert!(!holds.too_old(now));

@@ -197,7 +197,8 @@ impl State {
         heir: Option<u64>,
     ) -> Result<(), FsError> {
         let end = first + extent.len;
-        let (cut, cut_end) = (from.max(first), to.min(end));
+        let cut = from.max(first);
+        let cut_end = to.min(end);
         let lost = Run {
             start: extent.page + (cut - first),
             len: cut_end - cut,
@@ -265,15 +266,15 @@ impl State {
             return Ok(true);
         };
         inode.pages_lost += 1;
-        let mut room = FREED_MAX;
-        while room > 0 {
+        let mut capacity = FREED_MAX;
+        while capacity > 0 {
             let Some((first, extent)) = self.inode(ino)?.extents.iter().next_back() else {
                 break;
             };
-            let cut = room.min(extent.len);
+            let cut = capacity.min(extent.len);
             let end = first + extent.len;
             self.unmap_extent(unit, ino, (first, extent), (end - cut, end), None)?;
-            room -= cut;
+            capacity -= cut;
         }
         let gone = self.inode(ino)?.extents.pages() == 0;
         if gone {

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::{Bytes, BytesMut};
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
-use quorate_seal::ScratchPages;
+use quorate_cipher::ScratchPages;
 use quorate_volume::PagesError;
 
 /// Pages that stay in memory after a write. The end of a log is written and read many times, and is encrypted only once this way.
@@ -106,7 +106,7 @@ impl OwnPages {
         let mut whole = match self.take_recent(place) {
             Some(whole) => whole,
             None => {
-                self.make_room()?;
+                self.make_space()?;
                 let mut whole = vec![0; self.page_bytes];
                 if data.len() < whole.len() {
                     self.file.read(place, &mut whole).map_err(failed)?;
@@ -129,7 +129,7 @@ impl OwnPages {
     }
 
     /// A page that cannot be written stays in memory.
-    fn make_room(&mut self) -> Result<(), PagesError> {
+    fn make_space(&mut self) -> Result<(), PagesError> {
         if self.recent.len() == RECENT_PAGES_MAX {
             let (place, bytes) = self.recent[0].clone();
             self.file.write(place, bytes).map_err(failed)?;

@@ -107,7 +107,8 @@ impl<'a> EntryRow<'a> {
 
     pub(crate) fn decode(bytes: &'a [u8]) -> Result<EntryRow<'a>, FsError> {
         let mut fields = Fields(bytes);
-        let (parent, ino) = (fields.u64()?, fields.u64()?);
+        let parent = fields.u64()?;
+        let ino = fields.u64()?;
         let len = usize::from(fields.take(1)?[0]);
         Ok(EntryRow {
             parent,

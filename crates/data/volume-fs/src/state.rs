@@ -253,7 +253,8 @@ impl State {
         let folders = |state: &State, ino| u32::from(state.inodes[&ino].folder.is_some());
         let folder = self.inodes[&parent].folder.as_ref().expect("a folder");
         let old = folder.entries[name];
-        let (lost, won) = (folders(self, old.ino), folders(self, ino));
+        let lost = folders(self, old.ino);
+        let won = folders(self, ino);
         let framed = |ino| frame(Tag::Entry, &EntryRow { parent, ino, name }.encode());
         unit.row_changed(old.row, &framed(old.ino), &framed(ino));
         let inode = self.inodes.get_mut(&parent).expect("the folder is known");

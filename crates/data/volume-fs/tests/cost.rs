@@ -25,7 +25,8 @@ impl World {
 
     /// Units, page writes, bytes.
     fn cost(&self, act: impl FnOnce()) -> (usize, usize, usize) {
-        let (units, bytes) = (self.pages.units(), self.pages.bytes_written());
+        let units = self.pages.units();
+        let bytes = self.pages.bytes_written();
         act();
         let new = self.pages.units_from(units);
         let writes = new.iter().map(|(writes, _)| writes.len()).sum();
@@ -74,7 +75,8 @@ fn names_cost_tens_of_bytes() {
         world.make("16384");
     });
     assert!(writes <= 2 && bytes <= 96, "{writes} writes, {bytes} bytes");
-    let (from, to) = ((Ino::ROOT, &b"16384"[..]), (Ino::ROOT, &b"16385"[..]));
+    let from = (Ino::ROOT, &b"16384"[..]);
+    let to = (Ino::ROOT, &b"16385"[..]);
     let (_, writes, bytes) = world.cost(|| {
         world.fs.rename(from, to, RenameHow::Replace).unwrap();
     });
@@ -84,7 +86,7 @@ fn names_cost_tens_of_bytes() {
 }
 
 #[test]
-fn room_for_half_a_gigabyte_costs_tens_of_bytes() {
+fn space_for_half_a_gigabyte_costs_tens_of_bytes() {
     let world = World::new();
     let file = world.make("file");
     let (units, writes, bytes) = world.cost(|| {

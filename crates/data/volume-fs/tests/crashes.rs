@@ -98,15 +98,18 @@ impl World {
             self.story.push((units + 1, self.model.clone()));
         } else {
             // Without a unit nothing may have changed.
-            let (old, new) = (before.nodes.len(), self.model.nodes.len());
+            let old = before.nodes.len();
+            let new = self.model.nodes.len();
             assert!(new <= old, "something was made without a unit");
         }
     }
 
     fn make(&mut self) {
-        let (parent, name) = (self.folder(), self.name());
+        let parent = self.folder();
+        let name = self.name();
         let expected = self.model.check_new(parent, &name);
-        let (at, bytes) = (Ino(parent), name.as_bytes());
+        let at = Ino(parent);
+        let bytes = name.as_bytes();
         let (made, node) = match self.random.random_range(0..10) {
             0..6 => {
                 let made = self.fs.make(at, bytes, 0o100_644, 0, OWNER);
@@ -137,7 +140,8 @@ impl World {
         let Some(id) = self.any(|_| true).filter(|id| named(self, *id)) else {
             return;
         };
-        let (parent, name) = (self.folder(), self.name());
+        let parent = self.folder();
+        let name = self.name();
         let done = self.fs.link(Ino(id), Ino(parent), name.as_bytes());
         if done.is_ok() {
             self.fs.forget(Ino(id), 1);
@@ -147,20 +151,24 @@ impl World {
     }
 
     fn unlink(&mut self) {
-        let (parent, name) = (self.folder(), self.name());
+        let parent = self.folder();
+        let name = self.name();
         let done = self.fs.unlink(Ino(parent), name.as_bytes());
         assert_eq!(done, self.model.unlink(parent, &name).map(|_| ()));
     }
 
     fn remove_folder(&mut self) {
-        let (parent, name) = (self.folder(), self.name());
+        let parent = self.folder();
+        let name = self.name();
         let done = self.fs.remove_folder(Ino(parent), name.as_bytes());
         assert_eq!(done, self.model.remove_folder(parent, &name));
     }
 
     fn rename(&mut self) {
-        let (parent, name) = (self.folder(), self.name());
-        let (new_parent, new_name) = (self.folder(), self.name());
+        let parent = self.folder();
+        let name = self.name();
+        let new_parent = self.folder();
+        let new_name = self.name();
         let exchange = self.random.random_bool(0.3);
         let how = match exchange {
             true => RenameHow::Exchange,
@@ -170,7 +178,8 @@ impl World {
         let done = self
             .fs
             .rename(from, (Ino(new_parent), new_name.as_bytes()), how);
-        let (from, to) = ((parent, &name[..]), (new_parent, &new_name[..]));
+        let from = (parent, &name[..]);
+        let to = (new_parent, &new_name[..]);
         let expected = self.model.rename(from, to, exchange);
         assert_eq!(done, expected.map(|_| ()));
     }
@@ -201,7 +210,8 @@ impl World {
         let bytes = Bytes::from(data.clone());
         self.fs.write(Ino(id), offset, &bytes, None).unwrap();
         let file = self.model.data(id);
-        let (from, to) = (offset as usize, (offset + len) as usize);
+        let from = offset as usize;
+        let to = (offset + len) as usize;
         file.resize(file.len().max(to), 0);
         file[from..to].copy_from_slice(&data);
     }
@@ -256,7 +266,8 @@ impl World {
     }
 
     fn open(&mut self) {
-        let (parent, name) = (self.folder(), self.name());
+        let parent = self.folder();
+        let name = self.name();
         match self.fs.look_up(Ino(parent), name.as_bytes()) {
             Ok(found) => {
                 assert_eq!(self.model.folder(parent)[&name], found.ino.0);
@@ -294,8 +305,11 @@ impl World {
     fn refused(&mut self) {
         let full = quorate_volume::PagesError::NoSpace("a test".to_owned());
         self.pages.refuse(Some(full));
-        let (parent, name, id) = (self.folder(), self.name(), self.file());
-        let (at, bytes) = (Ino(parent), name.as_bytes());
+        let parent = self.folder();
+        let name = self.name();
+        let id = self.file();
+        let at = Ino(parent);
+        let bytes = name.as_bytes();
         let done = match (self.random.random_range(0..4), id) {
             (0, Some(id)) => {
                 let data = Bytes::from_static(&[9; 10_000]);

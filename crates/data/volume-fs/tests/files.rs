@@ -135,7 +135,7 @@ fn names_may_be_long_but_not_too_long() {
 }
 
 #[test]
-fn holes_read_as_zeros_and_take_no_room() {
+fn holes_read_as_zeros_and_take_no_space() {
     if !can_mount() {
         return;
     }
@@ -242,16 +242,18 @@ fn direct_and_appending_writes_are_seen_by_all() {
         .custom_flags(nix::fcntl::OFlag::O_DIRECT.bits())
         .open(&path)
         .unwrap();
-    let mut room = vec![2u8; 8192 + 4096];
-    let skip = room.as_ptr().align_offset(4096);
-    direct.write_all_at(&room[skip..skip + 4096], 4096).unwrap();
+    let mut space = vec![2u8; 8192 + 4096];
+    let skip = space.as_ptr().align_offset(4096);
+    direct
+        .write_all_at(&space[skip..skip + 4096], 4096)
+        .unwrap();
     let cached = fs::read(&path).unwrap();
     assert_eq!(cached[..4096], [1; 4096]);
     assert_eq!(cached[4096..8192], [2; 4096]);
     direct
-        .read_exact_at(&mut room[skip..skip + 4096], 8192)
+        .read_exact_at(&mut space[skip..skip + 4096], 8192)
         .unwrap();
-    assert_eq!(room[skip..skip + 4096], [1; 4096]);
+    assert_eq!(space[skip..skip + 4096], [1; 4096]);
     let mut appends = OpenOptions::new().append(true).open(&path).unwrap();
     appends.write_all(b"tail").unwrap();
     assert_eq!(fs::metadata(&path).unwrap().len(), 16_388);
@@ -391,7 +393,8 @@ fn a_reader_changes_its_overlay_and_not_the_volume() {
         .prefix("quorate-test-volume-fs-")
         .tempdir()
         .unwrap();
-    let (local, mnt) = (folder.path().join("overlay"), folder.path().join("mnt"));
+    let local = folder.path().join("overlay");
+    let mnt = folder.path().join("mnt");
     fs::create_dir(&mnt).unwrap();
     let view = Arc::new(place.pages.after(place.pages.units()));
     let overlay = Arc::new(Overlay::new(view.clone(), &local).unwrap());

@@ -41,10 +41,8 @@ impl Pair {
         for name in ["control", "log", "table", "private"] {
             put(&writer, name, 0, 1);
         }
-        let (view, file) = (
-            volume.after(volume.units()),
-            tempfile::NamedTempFile::new().unwrap(),
-        );
+        let view = volume.after(volume.units());
+        let file = tempfile::NamedTempFile::new().unwrap();
         let overlay = Arc::new(Overlay::new(Arc::new(view), file.path()).unwrap());
         let reader = Follower::open(overlay.clone(), SHARING).unwrap();
         Pair {
@@ -124,11 +122,9 @@ fn versions(files: &FileSystem) -> BTreeMap<String, Vec<u8>> {
 fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
     for _ in 0..rng.random_range(0..25) {
         let name = ["table", "index", "map", "private"][rng.random_range(0..4)];
-        let (what, block, version) = (
-            rng.random_range(0..12),
-            rng.random_range(0..12),
-            rng.random_range(0..5),
-        );
+        let what = rng.random_range(0..12);
+        let block = rng.random_range(0..12);
+        let version = rng.random_range(0..5);
         for files in [&pair.writer, pair.reader.files()] {
             let ino = file(files, name);
             let size = SetAttributes {
@@ -151,10 +147,12 @@ fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
 #[test]
 fn files_stay_equal_through_moves_a_handover_and_a_crash_at_any_point_of_it() {
     for seed in 0..60 {
-        let (pair, mut rng) = (Pair::new(), ChaCha8Rng::seed_from_u64(seed));
+        let pair = Pair::new();
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         for _ in 0..rng.random_range(0..8) {
             change_both(&pair, &mut rng);
-            let (stamp, view) = (pair.reader.stamp(), pair.view());
+            let stamp = pair.reader.stamp();
+            let view = pair.view();
             change_both(&pair, &mut rng);
             pair.reader.move_onto(&view, stamp).unwrap();
             assert_eq!(
@@ -166,7 +164,8 @@ fn files_stay_equal_through_moves_a_handover_and_a_crash_at_any_point_of_it() {
         change_both(&pair, &mut rng);
         put(&pair.writer, "log", 0, 2);
         put(&pair.writer, "log2", 3, 3);
-        let (expected, before) = (versions(&pair.writer), pair.volume.units());
+        let expected = versions(&pair.writer);
+        let before = pair.volume.units();
         pair.reader.hand_over(&pair.seal()).unwrap();
         assert_eq!(versions(pair.reader.files()), expected, "seed {seed}");
         pair.reader.drain().unwrap();
@@ -237,7 +236,8 @@ fn a_checkpoint_reaches_the_volume_only_with_all_of_the_readers_pages() {
 fn a_refused_handover_changes_neither_side() {
     let pair = Pair::new();
     put(pair.reader.files(), "private", 0, 2);
-    let (sealed, units) = (pair.seal(), pair.volume.units());
+    let sealed = pair.seal();
+    let units = pair.volume.units();
     assert_eq!(
         pair.reader.move_onto(&pair.view(), pair.reader.stamp()),
         Err(FollowError::HandingOver)

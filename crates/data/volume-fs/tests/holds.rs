@@ -30,7 +30,8 @@ fn world() -> World {
     let pages = Arc::new(MemoryPages::new(8192, 10_000));
     let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn Pages>).unwrap();
     let make = |name: &[u8]| fs.make(Ino::ROOT, name, 0o100_600, 0, OWNER).unwrap().ino;
-    let (file, other) = (make(b"file"), make(b"other"));
+    let file = make(b"file");
+    let other = make(b"other");
     World {
         from: pages.units(),
         pages,
@@ -134,7 +135,8 @@ fn holds_without_end_do_not_stop_a_sync() {
     let stop = Arc::new(std::sync::atomic::AtomicBool::new(false));
     let writers: Vec<_> = (1..4)
         .map(|thread| {
-            let (fs, stop) = (world.fs.clone(), stop.clone());
+            let fs = world.fs.clone();
+            let stop = stop.clone();
             let name = [b'a' + thread as u8];
             let ino = fs.make(Ino::ROOT, &name, 0o100_600, 0, OWNER).unwrap().ino;
             std::thread::spawn(move || {
@@ -147,7 +149,8 @@ fn holds_without_end_do_not_stop_a_sync() {
             })
         })
         .collect();
-    let (fs, other) = (world.fs.clone(), world.other);
+    let fs = world.fs.clone();
+    let other = world.other;
     let (done, is_done) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         for _ in 0..20 {

@@ -38,7 +38,7 @@ struct State {
 }
 
 /// What a look into memory found.
-pub(crate) struct Looked<'a> {
+pub(crate) struct Polled<'a> {
     /// For each page that is asked for: its bytes, if they are in memory.
     pub(crate) found: Vec<Option<Bytes>>,
     /// Which ones are not, by their place among those that are asked for.
@@ -56,7 +56,7 @@ enum Turn<'a> {
     /// Read what is missing and nothing else.
     Alone,
     /// Look again: somebody has read the chunk meanwhile.
-    LookAgain,
+    PollAgain,
 }
 
 /// A chunk that is being read.
@@ -80,16 +80,18 @@ impl Default for ReadAhead {
 impl ReadAhead {
     /// Looks for pages in memory, and says what to read. Blocks while somebody else reads what is missing. `memory` hands
     /// its pages to whom it is given.
-    pub(crate) fn look(
+    pub(crate) fn poll(
         &self,
         pages: &[PageId],
         sizes: GroupSizes,
         memory: impl Fn(&mut dyn FnMut(&mut PageCache)),
-    ) -> Looked<'_> {
+    ) -> Polled<'_> {
         let mut found = vec![None; pages.len()];
         let mut waited = false;
         loop {
-            let (mut first, mut missing, mut others) = (0, Vec::new(), Vec::new());
+            let mut first = 0;
+            let mut missing = Vec::new();
+            let mut others = Vec::new();
             memory(&mut |cache| {
                 for (index, page) in pages.iter().enumerate() {
                     match cache.find(*page) {
@@ -117,14 +119,14 @@ impl ReadAhead {
                 _ => Turn::Alone,
             };
             let (others, under_way) = match turn {
-                Turn::LookAgain => {
+                Turn::PollAgain => {
                     waited = true;
                     continue;
                 }
                 Turn::Ahead(under_way) => (others, Some(under_way)),
                 Turn::Alone => (Vec::new(), None),
             };
-            return Looked {
+            return Polled {
                 found,
                 missing,
                 others,
@@ -152,7 +154,7 @@ impl ReadAhead {
             while state.under_way.contains(&chunk) {
                 state = self.over.wait(state).expect("no holder panics");
             }
-            return Turn::LookAgain;
+            return Turn::PollAgain;
         }
         if state.credit < others {
             state.earn(MISSED_EARNS);
@@ -254,7 +256,7 @@ mod tests {
             drop(first);
             let turn = second.join().unwrap();
             // It may have come after the first had ended.
-            assert!(matches!(turn, Turn::LookAgain | Turn::Ahead(_)));
+            assert!(matches!(turn, Turn::PollAgain | Turn::Ahead(_)));
         });
     }
 }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use crate::protocol::{Lsn, PageId};
 
 /// Pages that are looked at for room beside two for each page too many: what is pinned makes making room slower, not longer.
-const LOOKS_MAX: usize = 64;
+const POLLS_MAX: usize = 64;
 
 struct Cached {
     bytes: Bytes,
@@ -106,9 +106,9 @@ impl PageCache {
     /// Lets pages go until there is room, as far as VDL allows.
     pub(crate) fn trim(&mut self, vdl: Lsn) {
         let excess = self.pages.len().saturating_sub(self.pages_max);
-        let mut looks = LOOKS_MAX + 2 * excess;
-        while self.pages.len() > self.pages_max && looks > 0 {
-            looks -= 1;
+        let mut polls = POLLS_MAX + 2 * excess;
+        while self.pages.len() > self.pages_max && polls > 0 {
+            polls -= 1;
             let Some(page) = self.clock.pop_front() else {
                 return;
             };

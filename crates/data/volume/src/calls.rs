@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 
 use crate::protocol::{
-    Adopt, Append, Complete, GroupIndex, History, Lsn, MembershipEpoch, PageId, Pull, Record,
+    Adopt, Append, Complete, CutHistory, GroupIndex, Lsn, MembershipEpoch, PageId, Pull, Record,
     Refusal, Sealed, SegmentId, Speaker, VolumeId,
 };
 
@@ -128,7 +128,7 @@ pub(crate) struct PullFrom {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct PulledRecords {
     /// The peer's history, when the asker's is older.
-    pub(crate) history: Option<History>,
+    pub(crate) history: Option<CutHistory>,
     /// Records in the order of LSNs; fewer than there are when they are many.
     pub(crate) records: Vec<Record>,
     /// The records that follow have become pages: those have to be copied.
@@ -193,7 +193,7 @@ pub(crate) struct TimesAbove {
 
 /// At this moment everything up to this LSN was complete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Moment {
+pub struct TimeMark {
     /// A VDL.
     pub lsn: Lsn,
     /// By the clock of the node that noted it.

@@ -88,7 +88,8 @@ impl Finder {
         let mut asked = JoinSet::new();
         for (index, group) in &self.layout.groups {
             for (copy, place) in &group.places {
-                let (caller, place) = (self.caller.clone(), place.clone());
+                let caller = self.caller.clone();
+                let place = place.clone();
                 let segment = self.segment(*index, *copy);
                 asked.spawn(async move {
                     let call =

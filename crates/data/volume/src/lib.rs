@@ -26,5 +26,5 @@ pub use calls::{ListedPages, SegmentError, SegmentStatus};
 pub use host::{Birth, Fork, HostError, SegmentHost};
 pub use layout::{FORMAT_2, GroupLayout, Layout, Place, VOLUME_FORMAT};
 pub use pages::{Content, PageWrite, Pages, PagesError, Point};
-pub use view::View;
+pub use view::VolumeView;
 pub use writer::{CopyStatus, GroupStatus, OpenError, OpenOptions, Volume, VolumeStatus};

@@ -189,7 +189,9 @@ impl Reading {
         pages: &[PageId],
         point: ReadPoint,
     ) -> impl Future<Output = (u32, Result<Vec<Bytes>, String>)> + Send + 'static {
-        let (caller, place, copy) = (self.caller.clone(), place.clone(), segment.copy);
+        let caller = self.caller.clone();
+        let place = place.clone();
+        let copy = segment.copy;
         let question = ReadFrom {
             segment: segment.clone(),
             pages: pages.to_vec(),

@@ -41,7 +41,8 @@ impl Finder {
                 let Some(place) = group.places.get(copy).cloned() else {
                     continue;
                 };
-                let (caller, group) = (self.caller.clone(), *index);
+                let caller = self.caller.clone();
+                let group = *index;
                 let question = SurveyOf {
                     segment: self.segment(group, *copy),
                     membership: self.layout.groups[index].membership.epoch,

@@ -33,7 +33,7 @@ pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
 const TRIES_MAX: usize = 50;
 
 /// A volume at one LSN.
-pub struct View {
+pub struct VolumeView {
     reading: Arc<Reading>,
     runtime: Handle,
     at: Lsn,
@@ -52,7 +52,7 @@ struct Memory {
     ahead: ReadAhead,
 }
 
-impl View {
+impl VolumeView {
     /// Opens a view at the newest LSN that segments know to be complete. `id` names the view among all of the volume's.
     ///
     /// # Errors
@@ -62,7 +62,7 @@ impl View {
         layout: Layout,
         own: NodeId,
         id: u64,
-    ) -> Result<View, PagesError> {
+    ) -> Result<VolumeView, PagesError> {
         let finder = Finder::new(caller, layout, id);
         let mut found = None;
         for _ in 0..TRIES_MAX {
@@ -76,7 +76,7 @@ impl View {
             let why = "the segments of a protection group do not report their complete LSN";
             PagesError::Unavailable(String::from(why))
         })?;
-        Ok(View::start(finder, own, at, tails))
+        Ok(VolumeView::start(finder, own, at, tails))
     }
 
     /// Opens a view that has all that was acknowledged before the call. With a writer at work this waits until segments
@@ -90,7 +90,7 @@ impl View {
         own: NodeId,
         id: u64,
         within: Duration,
-    ) -> Result<View, PagesError> {
+    ) -> Result<VolumeView, PagesError> {
         let finder = Finder::new(caller, layout, id);
         let deadline = Instant::now() + within;
         let mut bound: Option<Lsn> = None;
@@ -104,7 +104,7 @@ impl View {
                 && let Some((at, tails)) = finder.find().await
                 && at >= bound
             {
-                return Ok(View::start(finder, own, at, tails));
+                return Ok(VolumeView::start(finder, own, at, tails));
             }
             if Instant::now() > deadline {
                 let why = "the segments' complete LSN is behind the acknowledged log";
@@ -126,13 +126,13 @@ impl View {
         own: NodeId,
         id: u64,
         within: Duration,
-    ) -> Result<View, PagesError> {
+    ) -> Result<VolumeView, PagesError> {
         let finder = Finder::new(caller, layout, id);
         let deadline = Instant::now() + within;
         loop {
             if let Some(found) = finder.survey().await {
                 finder.hold(Some(found.vdl), &BTreeSet::new()).await;
-                return Ok(View::start(finder, own, found.vdl, found.tails));
+                return Ok(VolumeView::start(finder, own, found.vdl, found.tails));
             }
             if Instant::now() > deadline {
                 let why = "fewer than three segments of a protection group answer";
@@ -142,7 +142,7 @@ impl View {
         }
     }
 
-    fn start(finder: Finder, own: NodeId, at: Lsn, tails: BTreeMap<GroupIndex, Lsn>) -> View {
+    fn start(finder: Finder, own: NodeId, at: Lsn, tails: BTreeMap<GroupIndex, Lsn>) -> VolumeView {
         let reading = Reading::new(finder.caller.clone(), finder.layout.clone(), own);
         let finder = Arc::new(finder);
         let renewed = finder.clone();
@@ -152,7 +152,7 @@ impl View {
                 renewed.hold(Some(at), &BTreeSet::new()).await;
             }
         });
-        View {
+        VolumeView {
             reading: Arc::new(reading),
             runtime: Handle::current(),
             at,
@@ -166,7 +166,7 @@ impl View {
 
     /// Has the view read ahead, with so many bytes of pages in memory.
     #[must_use]
-    pub fn reading_ahead(mut self, cache_bytes: usize) -> View {
+    pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeView {
         self.memory = Some(Memory {
             cache: Mutex::new(PageCache::new(cache_bytes / self.reading.page_bytes())),
             ahead: ReadAhead::default(),
@@ -176,7 +176,7 @@ impl View {
 
     /// Has segments drop the view's versions as soon as the view is dropped.
     #[must_use]
-    pub fn released_on_drop(mut self) -> View {
+    pub fn released_on_drop(mut self) -> VolumeView {
         self.releases = true;
         self
     }
@@ -206,7 +206,8 @@ impl View {
     #[must_use]
     pub fn complete(&self) -> BTreeMap<GroupIndex, Complete> {
         let complete = |(group, tail): (&GroupIndex, &Lsn)| {
-            let (vdl, tail) = (self.at, *tail);
+            let vdl = self.at;
+            let tail = *tail;
             (*group, Complete { vdl, tail })
         };
         self.tails.iter().map(complete).collect()
@@ -229,7 +230,8 @@ impl View {
 
     /// All pages that may be something else than zeros, and those among them that may have changed after `since`. Blocks.
     pub(crate) fn list_changes(&self, since: Lsn) -> Result<(PageRuns, PageRuns), PagesError> {
-        let (mut all, mut changed) = (PageRuns::default(), PageRuns::default());
+        let mut all = PageRuns::default();
+        let mut changed = PageRuns::default();
         for (group, tail) in &self.tails {
             let mut next = Some(PageId(0));
             while let Some(from) = next {
@@ -271,19 +273,19 @@ impl View {
             return self.read_from_segments(pages);
         };
         let cache = || cache.lock().expect("no holder panics");
-        let memory = |look: &mut dyn FnMut(&mut PageCache)| look(&mut cache());
-        let looked = ahead.look(pages, self.reading.sizes(), memory);
-        let mut found = looked.found;
-        let mut wanted: Vec<PageId> = looked.missing.iter().map(|i| pages[*i]).collect();
-        wanted.extend(&looked.others);
+        let memory = |poll: &mut dyn FnMut(&mut PageCache)| poll(&mut cache());
+        let polled = ahead.poll(pages, self.reading.sizes(), memory);
+        let mut found = polled.found;
+        let mut wanted: Vec<PageId> = polled.missing.iter().map(|i| pages[*i]).collect();
+        wanted.extend(&polled.others);
         let mut read = self.read_from_segments(&wanted)?;
-        let read_ahead = read.split_off(looked.missing.len());
-        for (index, bytes) in looked.missing.into_iter().zip(read) {
+        let read_ahead = read.split_off(polled.missing.len());
+        for (index, bytes) in polled.missing.into_iter().zip(read) {
             found[index] = Some(bytes);
         }
         {
             let mut cache = cache();
-            for (page, bytes) in looked.others.iter().zip(read_ahead) {
+            for (page, bytes) in polled.others.iter().zip(read_ahead) {
                 cache.fetched_ahead(*page, bytes, self.at);
             }
             cache.trim(self.at);
@@ -313,7 +315,7 @@ impl View {
     }
 }
 
-impl Drop for View {
+impl Drop for VolumeView {
     fn drop(&mut self) {
         self.renewing.abort();
         if self.releases {
@@ -324,7 +326,7 @@ impl Drop for View {
     }
 }
 
-impl Pages for View {
+impl Pages for VolumeView {
     fn page_bytes(&self) -> usize {
         self.reading.page_bytes()
     }

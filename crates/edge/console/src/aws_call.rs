@@ -68,7 +68,8 @@ impl AwsCall {
             HeaderValue::try_from(text)
                 .map_err(|_| Refusal::Unreadable("the action is no name".into()))
         };
-        let (mut headers, mut target) = (HeaderMap::new(), String::from("/"));
+        let mut headers = HeaderMap::new();
+        let mut target = String::from("/");
         if let Some(token) = token {
             headers.insert("x-amz-security-token", header_of(token)?);
         }

@@ -24,7 +24,7 @@ use crate::admission::{check_host, check_page};
 use crate::assets;
 use crate::aws_call::AwsCall;
 use crate::board::Board;
-use crate::history::History;
+use crate::history::RecentMetrics;
 use crate::refusal::Refusal;
 use crate::sessions::Sessions;
 use crate::site::{Action, Site};
@@ -75,7 +75,7 @@ struct Shared {
     config: ConsoleConfig,
     /// Each has its key, and how often that had been deactivated when the ticket was issued.
     sessions: Mutex<Sessions<(KeyName, u64)>>,
-    history: Mutex<History>,
+    history: Mutex<RecentMetrics>,
     board: Board,
     /// Rings when a browser starts to watch.
     watched: Notify,
@@ -89,7 +89,7 @@ impl Console {
         let console = Console(Arc::new(Shared {
             config,
             sessions: Mutex::default(),
-            history: Mutex::new(History::new()),
+            history: Mutex::new(RecentMetrics::new()),
             board: Board::default(),
             watched: Notify::new(),
             stop: stop.clone(),
@@ -126,7 +126,7 @@ impl Console {
         self.0.sessions.lock().expect("no holder panics")
     }
 
-    fn history(&self) -> MutexGuard<'_, History> {
+    fn history(&self) -> MutexGuard<'_, RecentMetrics> {
         self.0.history.lock().expect("no holder panics")
     }
 
@@ -245,7 +245,8 @@ impl Console {
             "aws" => self.call_aws(read(body)?, caller, visit).await,
             "act" => {
                 // A browser that goes away must not stop a fault half way.
-                let (shared, action) = (self.0.clone(), read::<Action>(body)?);
+                let shared = self.0.clone();
+                let action = read::<Action>(body)?;
                 self.permit(visit, "InjectFault", Effect::Change, &format!("{action:?}"))
                     .await?;
                 let acting = async move { shared.config.site.act(action, &shared.board).await };
@@ -303,7 +304,8 @@ impl Console {
         let mut reader = self.0.board.reader();
         self.0.watched.notify_one();
         let (sender, pieces) = mpsc::channel(1);
-        let (console, stop) = (self.clone(), self.0.stop.clone());
+        let console = self.clone();
+        let stop = self.0.stop.clone();
         tokio::spawn(stop.run_until_cancelled_owned(async move {
             loop {
                 let piece = match tokio::time::timeout(BEAT_EVERY, reader.next()).await {

@@ -36,11 +36,11 @@ type Series = BTreeMap<String, VecDeque<(UnixMillis, f64)>>;
 
 /// Samples by metric.
 #[derive(Debug, Serialize)]
-pub(crate) struct History(BTreeMap<&'static str, Series>);
+pub(crate) struct RecentMetrics(BTreeMap<&'static str, Series>);
 
-impl History {
-    pub(crate) fn new() -> History {
-        History(PLOTTED.map(|name| (name, Series::new())).into())
+impl RecentMetrics {
+    pub(crate) fn new() -> RecentMetrics {
+        RecentMetrics(PLOTTED.map(|name| (name, Series::new())).into())
     }
 
     /// Adds the samples of a page in Prometheus's text format, and forgets what is older than an hour.
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn an_hour_of_the_plotted_metrics_is_kept() {
-        let mut history = History::new();
+        let mut history = RecentMetrics::new();
         let page = "# HELP quorate_node_alive 1\nquorate_node_alive{node=\"a\"} 1\nother 7\n";
         history.record(page, UnixMillis(0));
         history.record("quorate_node_alive{node=\"b\"} 0", UnixMillis(KEPT_MS));
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn a_metric_keeps_a_bounded_number_of_series() {
         let line = |n| format!("quorate_node_alive{{node=\"{n}\"}} 1\n");
-        let mut history = History::new();
+        let mut history = RecentMetrics::new();
         history.record(&(0..1_000).map(line).collect::<String>(), UnixMillis(0));
         assert_eq!(history.of("quorate_node_alive").unwrap().len(), SERIES_MAX);
     }

@@ -81,8 +81,10 @@ mod tests {
 
     #[test]
     fn a_ticket_opens_one_session_and_both_expire() {
-        let (mut all, now) = (Sessions::<String>::default(), Instant::now());
-        let (ticket, late) = (all.issue("key".into(), now), all.issue("key".into(), now));
+        let mut all = Sessions::<String>::default();
+        let now = Instant::now();
+        let ticket = all.issue("key".into(), now);
+        let late = all.issue("key".into(), now);
         assert_eq!(all.access_key(&ticket, now), Err(Refusal::NoSession));
         let session = all.open(&ticket, now).unwrap();
         assert_eq!(all.open(&ticket, now), Err(Refusal::TicketExpired));
@@ -98,8 +100,9 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_ticket_makes_room() {
-        let (mut all, now) = (Sessions::<String>::default(), Instant::now());
+    fn the_oldest_ticket_makes_space() {
+        let mut all = Sessions::<String>::default();
+        let now = Instant::now();
         let after = |ms: usize| now + Duration::from_millis(ms as u64);
         let tickets: Vec<String> = (0..=GRANTS_MAX)
             .map(|ms| all.issue("key".into(), after(ms)))

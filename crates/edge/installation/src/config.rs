@@ -203,7 +203,8 @@ pub enum DynamoDbReads {
 
 impl Default for Config {
     fn default() -> Config {
-        let (lease, growth) = (LeaseConfig::default(), GrowthRules::default());
+        let lease = LeaseConfig::default();
+        let growth = GrowthRules::default();
         Config {
             account_id: AccountId::default(),
             api: SocketAddr::from((Ipv4Addr::LOCALHOST, 4566)),

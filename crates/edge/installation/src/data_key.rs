@@ -9,9 +9,9 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use quorate_engines::fscrypt::seal_folder;
+use quorate_cipher::{EncryptionMark, Key};
+use quorate_engines::fscrypt::encrypt_folder;
 use quorate_region::write_secret;
-use quorate_seal::{Key, SealMark};
 
 use crate::config::Config;
 
@@ -109,9 +109,10 @@ impl RootKeys {
             Some((key, _)) => key,
             None => Key::random(),
         };
-        let (text, path) = (key.reveal().into_bytes(), node.join(FILE));
+        let text = key.reveal().into_bytes();
+        let path = node.join(FILE);
         let stored = match &self.current {
-            Some(root) => [WRAPPED, &root.seal(text)].concat(),
+            Some(root) => [WRAPPED, &root.encrypt(text)].concat(),
             None => text,
         };
         write_secret(&path, &stored).with_context(|| format!("cannot write {}", path.display()))?;
@@ -132,21 +133,21 @@ impl RootKeys {
         {
             None => None,
             Some(Err(text)) => key_in(text).ok().map(|key| (key, None)),
-            Some(Ok(sealed)) => match self
+            Some(Ok(encrypted)) => match self
                 .current
                 .iter()
                 .chain(&self.former)
-                .find_map(|root| Some((root.open(sealed).ok()?, root)))
+                .find_map(|root| Some((root.decrypt(encrypted).ok()?, root)))
             {
                 Some((text, root)) => Some((key_in(&text[..])?, Some(root))),
                 None if self.current.is_none() => bail!(
-                    "{file} is sealed with a root key: set `root_key` in the configuration. Nothing was changed"
+                    "{file} is encrypted with a root key: set `root_key` in the configuration. Nothing was changed"
                 ),
                 None => bail!("the root key does not open {file}. Nothing was changed"),
             },
         };
         for store in ["raft", "dynamodb/items", "segments"] {
-            let needed = SealMark::key_id_in(&node.join(store))?;
+            let needed = EncryptionMark::key_id_in(&node.join(store))?;
             ensure!(
                 needed.is_none() || needed == found.as_ref().map(|(key, _)| key.id()),
                 "{file} is missing, damaged, or not the key of `{store}` beside it. Nothing was changed. Put it back, or move `raft`, \
@@ -160,11 +161,11 @@ impl RootKeys {
 /// Has the file system seal the empty folder of a node's tables, or open it. This hides key attributes, which the store cannot seal.
 /// A folder that has plain files, or whose file system cannot encrypt, stays as it is.
 pub fn unlock_tables(folder: &Path, data_key: &Key) -> anyhow::Result<()> {
-    match seal_folder(folder, &data_key.derive_wide(FOR_TABLES)) {
+    match encrypt_folder(folder, &data_key.derive_wide(FOR_TABLES)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        sealed => sealed
+        encrypted => encrypted
             .map(drop)
-            .with_context(|| format!("cannot seal or open {}", folder.display())),
+            .with_context(|| format!("cannot encrypt or decrypt {}", folder.display())),
     }
 }
 
@@ -180,10 +181,8 @@ mod tests {
     #[test]
     fn a_data_key_outlasts_every_change_of_the_root_key() {
         let folder = tempfile::tempdir().unwrap();
-        let (node, roots) = (
-            folder.path(),
-            [None, Some(Key::random()), Some(Key::random()), None],
-        );
+        let node = folder.path();
+        let roots = [None, Some(Key::random()), Some(Key::random()), None];
         let key = RootKeys::default().data_key_of(node).unwrap();
         for [former, current] in roots.array_windows().cloned() {
             let alone = RootKeys {
@@ -195,7 +194,7 @@ mod tests {
             assert_eq!(alone.data_key_of(node).unwrap(), key);
             assert_eq!(has_root_key(node), Some(alone.current.is_some()));
         }
-        SealMark::open(&node.join("raft"), &quorate_seal::Cipher::new(key)).unwrap();
+        EncryptionMark::open(&node.join("raft"), &quorate_cipher::Cipher::new(key)).unwrap();
         std::fs::remove_file(node.join(FILE)).unwrap();
         assert!(RootKeys::default().data_key_of(node).is_err() && has_root_key(node).is_none());
     }

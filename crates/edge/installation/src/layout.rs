@@ -251,7 +251,7 @@ impl Layout {
             .flat_map(|running| running.regions);
         given.chain(all.clone()).find(|region| all.contains(region)).with_context(|| {
             let remedy = if crate::test_folder::find_temporary().is_ok() {
-                "add --test for the one that runs in the mode for tests"
+                "add --test for the one that runs in test mode"
             } else if !Uid::effective().is_root() && Path::new(SYSTEM_FOLDER).exists() {
                 "start one with `quorate up`, or use `sudo quorate` for that of the system's service"
             } else {

@@ -47,7 +47,8 @@ pub async fn link_all(layout: &Layout, regions: &[GatewayRegion]) -> anyhow::Res
 
 /// Lets a region call the one that has made this identity for it. A cut or a delay stays.
 pub async fn link(from: &GatewayRegion, identity: &Identity) -> anyhow::Result<()> {
-    let (own, to) = (from.name(), &identity.map.region);
+    let own = from.name();
+    let to = &identity.map.region;
     ensure!(
         identity.role == PeerRole::Neighbour(own.clone()) && to != own,
         "this token is not for {own} as a neighbour: make one in the other region with `quorate region token --neighbour {own}`"

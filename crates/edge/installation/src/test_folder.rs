@@ -88,7 +88,8 @@ pub fn remove_temporary(layout: &Layout) -> anyhow::Result<()> {
 
 /// Refuses a folder of the other mode, and marks a new one of the mode for tests.
 pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
-    let (mark, name) = (layout.root().join(MARK), layout.root().display());
+    let mark = layout.root().join(MARK);
+    let name = layout.root().display();
     if mark.exists() {
         ensure!(
             is_for_tests,
@@ -108,7 +109,7 @@ pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
 pub fn erase_resources(layout: &Layout) -> anyhow::Result<()> {
     ensure!(
         layout.root().join(MARK).exists(),
-        "{} is not a folder of the mode for tests",
+        "{} is not a folder of test mode",
         layout.root().display()
     );
     for node in layout

@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{RegionName, UnixMillis};
+use quorate_cipher::Key;
 use quorate_control::Draft;
-use quorate_seal::Key;
 
-use crate::history::History;
-use crate::key::{FOR_CATALOG, Sealing};
+use crate::history::ArchiveHistory;
+use crate::key::{ArchiveEncryption, FOR_CATALOG};
 use crate::services::{Listed, backups_of, listed};
 
 pub(crate) const ROOT: &str = "catalog";
@@ -37,18 +37,21 @@ pub struct CatalogCopy {
     /// The records of backups, compressed.
     backups: Vec<u8>,
     /// All records, compressed and sealed. Empty while the region has no key.
-    sealed: Vec<u8>,
+    encrypted: Vec<u8>,
 }
 
 pub(crate) fn folder_of(
     region: &RegionName,
-    history: &History,
+    history: &ArchiveHistory,
 ) -> Result<ObjectName, ArchiveError> {
     format!("{ROOT}/{region}/{:08x}", history.id).parse()
 }
 
 /// The name of the copy that a history has noted last. Names are ordered as their numbers are.
-pub(crate) fn name_of(region: &RegionName, history: &History) -> Result<ObjectName, ArchiveError> {
+pub(crate) fn name_of(
+    region: &RegionName,
+    history: &ArchiveHistory,
+) -> Result<ObjectName, ArchiveError> {
     format!("{}/{:012}", folder_of(region, history)?, history.copy).parse()
 }
 
@@ -64,7 +67,7 @@ fn unpack(bytes: &[u8]) -> anyhow::Result<Draft> {
 impl CatalogCopy {
     pub(crate) fn encode(
         region: RegionName,
-        history: &History,
+        history: &ArchiveHistory,
         catalog: Draft,
     ) -> anyhow::Result<Vec<u8>> {
         let copy = CatalogCopy {
@@ -74,8 +77,8 @@ impl CatalogCopy {
             written_at: UnixMillis::now(),
             token: history.token,
             backups: pack(backups_of(catalog.clone())?)?,
-            sealed: match catalog.read::<Sealing>(Sealing::ID)? {
-                Some(sealing) => sealing.key.seal(pack(catalog)?),
+            encrypted: match catalog.read::<ArchiveEncryption>(ArchiveEncryption::ID)? {
+                Some(encryption) => encryption.key.encrypt(pack(catalog)?),
                 None => Vec::new(),
             },
         };
@@ -139,15 +142,15 @@ impl CatalogCopy {
     }
 
     pub(crate) fn has_key(&self) -> bool {
-        !self.sealed.is_empty()
+        !self.encrypted.is_empty()
     }
 
     pub(crate) fn opens_with(&self, key: &Key) -> bool {
-        key.derive(FOR_CATALOG).open(&self.sealed).is_ok()
+        key.derive(FOR_CATALOG).decrypt(&self.encrypted).is_ok()
     }
 
     pub(crate) fn open(&self, key: &Key) -> anyhow::Result<Draft> {
-        unpack(&key.derive(FOR_CATALOG).open(&self.sealed)?)
+        unpack(&key.derive(FOR_CATALOG).decrypt(&self.encrypted)?)
     }
 }
 

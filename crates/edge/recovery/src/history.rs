@@ -11,7 +11,7 @@ use quorate_control::{Catalog, CatalogError, Draft, Record};
 use crate::services::SERVICES;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct History {
+pub(crate) struct ArchiveHistory {
     /// Names its folder of copies, and marks its objects.
     pub(crate) id: u32,
     pub(crate) since: UnixMillis,
@@ -25,20 +25,20 @@ pub(crate) struct History {
     pub(crate) token: u64,
 }
 
-impl Record for History {
+impl Record for ArchiveHistory {
     const TABLE: &'static str = "region/history";
     const VERSION: u32 = 1;
 }
 
-impl History {
+impl ArchiveHistory {
     pub(crate) const ID: &'static str = "current";
 
     /// The history of a catalog without such a record. It follows from the root certificate, so that an older release's data
     /// folder finds the copies that were written after it.
-    pub(crate) fn first(root_pem: &str) -> History {
+    pub(crate) fn first(root_pem: &str) -> ArchiveHistory {
         let digest = Sha256::digest(root_pem);
         let id = u32::from_be_bytes(*digest.first_chunk().expect("SHA-256 has 32 bytes"));
-        History {
+        ArchiveHistory {
             id,
             since: UnixMillis::now(),
             owns: BTreeSet::from([None, Some(id)]),
@@ -50,9 +50,10 @@ impl History {
 
     /// Has `catalog` leave this history for a new one. That owns this one's objects only if this one `is_over` for certain.
     pub(crate) fn fork(&self, catalog: &mut Draft, is_over: bool) -> Result<(), CatalogError> {
-        let (id, now) = (rand::random(), UnixMillis::now());
+        let id = rand::random();
+        let now = UnixMillis::now();
         let kept = self.owns.iter().copied().filter(|_| is_over);
-        let next = History {
+        let next = ArchiveHistory {
             id,
             since: now,
             owns: kept.chain([Some(id)]).collect(),
@@ -60,15 +61,15 @@ impl History {
             copy: 0,
             token: 0,
         };
-        catalog.put(History::ID, &next);
+        catalog.put(ArchiveHistory::ID, &next);
         SERVICES
             .iter()
             .try_for_each(|service| service.fork(catalog, now))
     }
 
     /// The history as of the copy before its newest, if it has one.
-    pub(crate) fn before_last_copy(&self) -> Option<History> {
-        (self.copy > 1).then(|| History {
+    pub(crate) fn before_last_copy(&self) -> Option<ArchiveHistory> {
+        (self.copy > 1).then(|| ArchiveHistory {
             copy: self.copy - 1,
             ..self.clone()
         })
@@ -82,12 +83,16 @@ impl History {
 
 /// Lets a region remove the objects of the histories that it came from, as its backups expire.
 pub async fn adopt(catalog: &Catalog) -> Result<(), CatalogError> {
-    let own_all = |history: &mut History| {
+    let own_all = |history: &mut ArchiveHistory| {
         history.owns = &history.owns | &history.inherited;
         true
     };
-    if catalog.read::<History>(History::ID).await?.is_some() {
-        catalog.update(History::ID, own_all).await?;
+    if catalog
+        .read::<ArchiveHistory>(ArchiveHistory::ID)
+        .await?
+        .is_some()
+    {
+        catalog.update(ArchiveHistory::ID, own_all).await?;
     }
     Ok(())
 }
@@ -100,7 +105,7 @@ mod tests {
     /// Stored copies depend on it. SHA-256 of `abc` is the first example of FIPS 180.
     #[test]
     fn the_first_history_is_named_by_the_root_certificate_and_owns_unmarked_objects() {
-        let first = History::first("abc");
+        let first = ArchiveHistory::first("abc");
         assert_eq!(first.id, 0xba78_16bf);
         assert_eq!(first.owns, [None, Some(first.id)].into());
     }
@@ -110,7 +115,7 @@ mod tests {
         for (is_over, owned) in [(false, &[][..]), (true, &[None, Some(42)])] {
             let mut draft = Draft::default();
             history(42, 9).fork(&mut draft, is_over).unwrap();
-            let mut next: History = draft.read(History::ID).unwrap().unwrap();
+            let mut next: ArchiveHistory = draft.read(ArchiveHistory::ID).unwrap().unwrap();
             assert!(next.borrows() && next.owns.remove(&Some(next.id)));
             assert_eq!(Vec::from_iter(next.owns), owned);
             let catalog = Catalog::in_memory();
@@ -119,7 +124,11 @@ mod tests {
                 .await
                 .unwrap();
             adopt(&catalog).await.unwrap();
-            let adopted = catalog.read::<History>(History::ID).await.unwrap().unwrap();
+            let adopted = catalog
+                .read::<ArchiveHistory>(ArchiveHistory::ID)
+                .await
+                .unwrap()
+                .unwrap();
             assert_eq!(
                 adopted.record.owns,
                 [None, Some(7), Some(42), Some(next.id)].into()

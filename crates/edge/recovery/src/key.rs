@@ -11,13 +11,13 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 
+use quorate_cipher::Key;
 use quorate_control::{Catalog, Draft, Record, Txn, retry};
 use quorate_installation::layout::{Credentials, Layout};
 use quorate_installation::patience::patiently;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::region_setup::load_ca;
 use quorate_region::{CertificateAuthority, write_secret};
-use quorate_seal::Key;
 
 pub(crate) const FOR_CATALOG: &[u8] = b"catalog";
 const FOR_OBJECTS: &[u8] = b"objects";
@@ -25,7 +25,7 @@ const FOR_OFFICE: &[u8] = b"office";
 const KEY_FILE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Sealing {
+pub(crate) struct ArchiveEncryption {
     pub(crate) key: Key,
     /// A sealed [`Office`], in hexadecimal digits.
     office: String,
@@ -34,12 +34,12 @@ pub(crate) struct Sealing {
     former: Vec<Key>,
 }
 
-impl Record for Sealing {
+impl Record for ArchiveEncryption {
     const TABLE: &'static str = "region/sealing";
     const VERSION: u32 = 1;
 }
 
-impl Sealing {
+impl ArchiveEncryption {
     pub(crate) const ID: &'static str = "current";
 
     /// The keys of the archive's objects, the present one first.
@@ -60,21 +60,26 @@ pub(crate) struct Office {
 
 impl Office {
     pub(crate) fn open(catalog: &Draft, key: &Key) -> anyhow::Result<Office> {
-        let sealing: Option<Sealing> = catalog.read(Sealing::ID)?;
-        let sealed = sealing
+        let encryption: Option<ArchiveEncryption> = catalog.read(ArchiveEncryption::ID)?;
+        let encrypted = encryption
             .context("the catalog's copy has no certificate authority")?
             .office;
         Ok(serde_json::from_slice(
-            &key.derive(FOR_OFFICE).open(&hex::decode(sealed)?)?,
+            &key.derive(FOR_OFFICE).decrypt(&hex::decode(encrypted)?)?,
         )?)
     }
 }
 
 /// The region's certificate authority, from its encrypted copy in the catalog.
 pub async fn open_ca(catalog: &Catalog, key: &Key) -> anyhow::Result<CertificateAuthority> {
-    let sealing = patiently(async || catalog.read::<Sealing>(Sealing::ID).await).await?;
+    let encryption = patiently(async || {
+        catalog
+            .read::<ArchiveEncryption>(ArchiveEncryption::ID)
+            .await
+    })
+    .await?;
     ensure!(
-        sealing.is_some_and(|sealing| sealing.record.key == key.derive(FOR_CATALOG)),
+        encryption.is_some_and(|encryption| encryption.record.key == key.derive(FOR_CATALOG)),
         "it is not this region's key"
     );
     Ok(Office::open(&Draft::of(catalog.view()), key)?.ca)
@@ -104,16 +109,19 @@ pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<
         write_secret(&path, Key::random().reveal().as_bytes())?;
     }
     let key = read_key(&path)?;
-    let sealing = Sealing {
+    let encryption = ArchiveEncryption {
         former: Vec::new(),
         key: key.derive(FOR_CATALOG),
-        office: hex::encode(key.derive(FOR_OFFICE).seal(serde_json::to_vec(&office)?)),
+        office: hex::encode(key.derive(FOR_OFFICE).encrypt(serde_json::to_vec(&office)?)),
     };
     let catalog = region.remote.catalog();
     let write = || async {
-        let Some(stored) = catalog.read::<Sealing>(Sealing::ID).await? else {
+        let Some(stored) = catalog
+            .read::<ArchiveEncryption>(ArchiveEncryption::ID)
+            .await?
+        else {
             return catalog
-                .commit(Txn::new().insert(Sealing::ID, &sealing))
+                .commit(Txn::new().insert(ArchiveEncryption::ID, &encryption))
                 .await;
         };
         let former = stored
@@ -121,15 +129,15 @@ pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<
             .former
             .iter()
             .chain([&stored.record.key])
-            .filter(|key| **key != sealing.key)
+            .filter(|key| **key != encryption.key)
             .cloned()
             .collect();
         catalog
             .commit(Txn::new().replace(
                 &stored,
-                &Sealing {
+                &ArchiveEncryption {
                     former,
-                    ..sealing.clone()
+                    ..encryption.clone()
                 },
             ))
             .await
@@ -166,11 +174,18 @@ pub enum KeyState {
 
 /// Compares the data folder's key with a region's.
 pub async fn key_state(layout: &Layout, catalog: &Catalog) -> anyhow::Result<KeyState> {
-    let sealing = patiently(async || catalog.read::<Sealing>(Sealing::ID).await).await?;
+    let encryption = patiently(async || {
+        catalog
+            .read::<ArchiveEncryption>(ArchiveEncryption::ID)
+            .await
+    })
+    .await?;
     let path = layout.archive_key();
-    Ok(match (sealing, read_key(&path)) {
+    Ok(match (encryption, read_key(&path)) {
         (None, _) => KeyState::None,
-        (Some(sealing), Ok(key)) if key.derive(FOR_CATALOG) == sealing.record.key => KeyState::Here,
+        (Some(encryption), Ok(key)) if key.derive(FOR_CATALOG) == encryption.record.key => {
+            KeyState::Here
+        }
         _ if path.exists() => KeyState::Differs,
         _ => KeyState::Elsewhere,
     })
@@ -181,12 +196,13 @@ mod tests {
     use quorate_control::NodeRecord;
 
     use super::*;
-    use crate::sealing::RegionKeys;
+    use crate::encryption::RegionKeys;
 
     #[tokio::test]
     async fn objects_get_a_key_only_once_every_node_reads_them() {
-        let (catalog, key) = (Catalog::in_memory(), Key::random());
-        let sealing = Sealing {
+        let catalog = Catalog::in_memory();
+        let key = Key::random();
+        let encryption = ArchiveEncryption {
             key,
             office: String::new(),
             former: Vec::new(),
@@ -201,7 +217,7 @@ mod tests {
         };
         for other in [&older, &newer] {
             let txn = Txn::new()
-                .put(Sealing::ID, &sealing)
+                .put(ArchiveEncryption::ID, &encryption)
                 .put("a", &newer)
                 .put("b", other);
             catalog.commit(txn).await.unwrap();

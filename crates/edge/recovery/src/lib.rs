@@ -3,26 +3,26 @@
 //! Owns the catalog's copies in the archive, their key, and the order of a recovery's steps. Must not know what a service's record
 //! means: each service has a hook.
 
+mod archiver;
 mod audit;
 mod copy;
+mod encryption;
 mod fence;
 mod history;
-mod keeper;
 mod key;
 mod objects;
 mod restore;
 mod scrub;
-mod sealing;
 mod services;
 mod survive;
 
+pub use archiver::{CatalogArchiver, await_nodes, flush};
 pub use copy::CatalogCopy;
+pub use encryption::{RegionKeys, encrypt_old_backups, keys_of_copies};
 pub use history::adopt;
-pub use keeper::{Keeper, await_nodes, flush};
 pub use key::{KeyState, close_key, key_state, open_ca, protect, read_key};
 pub use objects::{fetch_backup, verify_backup};
 pub use restore::{Restoration, RestoreOptions, lay_out};
 pub use scrub::scrub_archive;
-pub use sealing::{RegionKeys, keys_of_copies, seal_old_backups};
 pub use services::{Listed, Outlook};
 pub use survive::Survival;

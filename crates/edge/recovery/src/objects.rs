@@ -6,12 +6,12 @@ use anyhow::{Context, anyhow, bail, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use quorate_archive::{Archive, ArchiveError, ObjectName, Owner};
+use quorate_cipher::Key;
 use quorate_control::{Catalog, Draft, Objects};
-use quorate_seal::Key;
 
 use crate::copy::CatalogCopy;
-use crate::history::History;
-use crate::sealing::RegionKeys;
+use crate::encryption::RegionKeys;
+use crate::history::ArchiveHistory;
 use crate::services::{Listed, Service};
 
 const PROBES_AT_ONCE: usize = 32;
@@ -62,7 +62,7 @@ pub async fn fetch_backup(
     catalog: &Catalog,
     scratch: &Path,
 ) -> anyhow::Result<String> {
-    let history = catalog.read::<History>(History::ID).await?;
+    let history = catalog.read::<ArchiveHistory>(ArchiveHistory::ID).await?;
     let history = history
         .context("this region has no archive of its own yet")?
         .record;
@@ -73,7 +73,7 @@ pub async fn fetch_backup(
             .any(|own| own.history == format!("{:08x}", history.id)),
         "{to} is not this region's archive: name its configuration with --config"
     );
-    let (backups, seals_with) = match key.filter(|key| copy.opens_with(key)) {
+    let (backups, encrypts_with) = match key.filter(|key| copy.opens_with(key)) {
         _ if !listed.backup.encrypted => (copy.backups()?, None),
         None if copy.has_key() => {
             bail!("this backup is encrypted: name the archive.key of its region with --key")
@@ -83,7 +83,7 @@ pub async fn fetch_backup(
             RegionKeys(catalog.view().clone()).current()?,
         ),
     };
-    let to = to.clone().with_keys(Vec::from_iter(seals_with));
+    let to = to.clone().with_keys(Vec::from_iter(encrypts_with));
     let before = Draft::of(catalog.view());
     let mut after = before.clone();
     let name = listed

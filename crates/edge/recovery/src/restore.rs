@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
+use quorate_cipher::{Cipher, Key};
 use quorate_control::{AwaitedNodes, DIRECTORY_ID, Draft, Endpoint, NodeRecord};
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::host::map_hosts;
@@ -20,14 +21,13 @@ use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
 use quorate_region::{Directory, PeerRole, RegionMap, write_secret};
-use quorate_seal::{Cipher, Key};
 
 use crate::copy::{CatalogCopy, choose_histories};
+use crate::encryption::keys_of_copies;
 use crate::fence::{GAP, issue, shut_out};
-use crate::history::History;
+use crate::history::ArchiveHistory;
 use crate::key::Office;
 use crate::objects::probe;
-use crate::sealing::keys_of_copies;
 use crate::services::{Outlook, outlooks};
 
 const STAGE: &str = "restoring";
@@ -174,7 +174,8 @@ async fn plan_all(
     let archive = &archive
         .clone()
         .with_keys(keys_of_copies(&copies, &options.key)?);
-    let (mut plans, mut damage) = (Vec::new(), Vec::new());
+    let mut plans = Vec::new();
+    let mut damage = Vec::new();
     for (ordinal, copy) in (0..).zip(choose_histories(copies, &options.histories)?) {
         plans.push(Plan::of(&copy, ordinal, options)?);
     }
@@ -196,7 +197,8 @@ async fn plan_all(
 
 impl Plan {
     fn of(copy: &CatalogCopy, ordinal: u8, options: &RestoreOptions) -> anyhow::Result<Plan> {
-        let (mut catalog, region) = (copy.open(&options.key)?, copy.region.clone());
+        let mut catalog = copy.open(&options.key)?;
+        let region = copy.region.clone();
         let mut directory: Directory = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
         let former = catalog
             .list::<NodeRecord>()?
@@ -248,7 +250,7 @@ impl Plan {
         catalog.change_all(|open: &mut Endpoint| {
             *open = Endpoint::without_targets(open.at, open.protocol)
         })?;
-        let history: Option<History> = catalog.read(History::ID)?;
+        let history: Option<ArchiveHistory> = catalog.read(ArchiveHistory::ID)?;
         history
             .context("the catalog's copy has no history")?
             .fork(&mut catalog, false)?;
@@ -269,7 +271,9 @@ impl Plan {
     }
 
     async fn write(&self, layout: &Layout, root_keys: &RootKeys) -> anyhow::Result<()> {
-        let (ca, map, region) = (&self.office.ca, &self.map, &self.map.region);
+        let ca = &self.office.ca;
+        let map = &self.map;
+        let region = &self.map.region;
         let gateway = PeerRole::Gateway(String::from("gateway-1"));
         issue(
             ca,
@@ -345,7 +349,7 @@ mod tests {
     async fn a_restore_shuts_the_former_nodes_out_and_owns_none_of_their_objects() {
         let plans = plan(1, &['a', 'b', 'c'], "archive.key").await.unwrap();
         let catalog = &plans[0].catalog;
-        let history: History = catalog.read(History::ID).unwrap().unwrap();
+        let history: ArchiveHistory = catalog.read(ArchiveHistory::ID).unwrap().unwrap();
         assert_eq!(history.owns, [Some(history.id)].into());
         let directory: Directory = catalog.read(DIRECTORY_ID).unwrap().unwrap();
         let awaited: AwaitedNodes = catalog.read(AwaitedNodes::ID).unwrap().unwrap();

@@ -7,7 +7,7 @@ use quorate_control::{
     Recoverable,
 };
 
-use crate::key::Sealing;
+use crate::key::ArchiveEncryption;
 
 pub(crate) type Service = &'static dyn Recoverable;
 
@@ -98,7 +98,10 @@ pub(crate) fn lasting(mut catalog: Draft) -> Draft {
 
 /// The part of a catalog that describes the archive's objects.
 pub(crate) fn backups_of(mut catalog: Draft) -> Result<Draft, CatalogError> {
-    if catalog.read::<Sealing>(Sealing::ID)?.is_some() {
+    if catalog
+        .read::<ArchiveEncryption>(ArchiveEncryption::ID)?
+        .is_some()
+    {
         SERVICES
             .iter()
             .try_for_each(|service| service.redact_encrypted(&mut catalog))?;

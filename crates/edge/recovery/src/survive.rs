@@ -11,6 +11,7 @@ use anyhow::{Context, anyhow, ensure};
 use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
+use quorate_cipher::Cipher;
 use quorate_consensus::Voter;
 use quorate_control::{DIRECTORY_ID, Draft, NodeRecord};
 use quorate_installation::data_key::{RootKeys, unlock_tables};
@@ -18,10 +19,9 @@ use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::region_setup::{load_ca, load_map, make_own_folder};
 use quorate_region::{Directory, Identity, PeerRole};
-use quorate_seal::Cipher;
 
 use crate::fence::{GAP, directory_in, issue, shut_out};
-use crate::history::History;
+use crate::history::ArchiveHistory;
 use crate::services::{Outlook, outlooks};
 
 /// How long the other zones have to show that they still serve.
@@ -113,10 +113,8 @@ impl Survival {
         if !info.voter {
             return Ok(());
         }
-        let (log, lacks) = (
-            folder.join("raft"),
-            format!("{node} has no copy of the catalog"),
-        );
+        let log = folder.join("raft");
+        let lacks = format!("{node} has no copy of the catalog");
         ensure!(log.exists(), lacks);
         let read = Draft::of_log(&log, &cipher).await;
         let mut catalog = read.map_err(|why| {
@@ -126,8 +124,8 @@ impl Survival {
         self.learn(catalog.read(DIRECTORY_ID)?.unwrap_or_default());
         // This zone may be behind the archive.
         let history = catalog
-            .read(History::ID)?
-            .unwrap_or_else(|| History::first(identity.root_pem()));
+            .read(ArchiveHistory::ID)?
+            .unwrap_or_else(|| ArchiveHistory::first(identity.root_pem()));
         history.fork(&mut catalog, true)?;
         self.resources =
             outlooks(|service| service.survive(&mut catalog, &self.zone, UnixMillis::now()))?;
@@ -148,10 +146,8 @@ impl Survival {
         for own in &self.survivors {
             let folder = self.layout.node(&own.node);
             directory_in(&folder)?.learn(&self.directory)?;
-            let (tables, key) = (
-                folder.join("dynamodb"),
-                self.root_keys.data_key_of(&folder)?,
-            );
+            let tables = folder.join("dynamodb");
+            let key = self.root_keys.data_key_of(&folder)?;
             unlock_tables(&tables, &key)?;
             let left = quorate_dynamodb::host::leave_alone(&tables, &Cipher::new(key), own);
             left.with_context(|| {
@@ -188,11 +184,13 @@ impl Survival {
 
     /// Gives the lost nodes of `quorate up` empty folders. Whatever is left of the old ones moves to `lost/`.
     fn renew_local_nodes(&mut self, now: u64) -> anyhow::Result<()> {
-        let (layout, region) = (&self.layout, self.zone.region());
+        let layout = &self.layout;
+        let region = self.zone.region();
         if !layout.ca(&region).exists() {
             return Ok(());
         }
-        let (ca, map) = (load_ca(layout, &region)?, load_map(layout, &region)?);
+        let ca = load_ca(layout, &region)?;
+        let map = load_map(layout, &region)?;
         let aside = layout.region(&region).join("lost");
         for node in map
             .nodes

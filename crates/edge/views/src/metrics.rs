@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_cloudwatch::History;
+use quorate_cloudwatch::MetricHistory;
 use quorate_control::Remote;
 use quorate_dynamodb::api::Counters;
 use quorate_dynamodb::survey::Surveyor;
@@ -66,7 +66,7 @@ impl Metrics {
         region: RegionName,
         remote: Arc<Remote>,
         surveyor: Surveyor,
-        history: Arc<History>,
+        history: Arc<MetricHistory>,
     ) {
         loop {
             let surveyor = self.is_read().then_some(&surveyor);
@@ -94,7 +94,7 @@ impl Metrics {
         read_at.is_some_and(|at| at.elapsed() < READ_WITHIN)
     }
 
-    async fn take_newest(&self, region: &RegionName, history: &History) {
+    async fn take_newest(&self, region: &RegionName, history: &MetricHistory) {
         let since_s =
             UnixMillis::now().seconds() - 2 * history.recorder.minute_s() - history.delay_s();
         let mut newest = Batch::default();

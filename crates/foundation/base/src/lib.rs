@@ -7,6 +7,7 @@ mod boxed;
 mod epoch;
 mod names;
 mod port;
+mod random_id;
 mod time;
 mod window;
 
@@ -15,5 +16,6 @@ pub use boxed::Boxed;
 pub use epoch::{Epoch, Revision};
 pub use names::{NameError, NodeId, RegionName, ZoneName};
 pub use port::reserve_loopback_port;
+pub use random_id::new_uuid;
 pub use time::UnixMillis;
 pub use window::{WindowFault, WindowHour, check_windows, daily_window_began, is_within_window};

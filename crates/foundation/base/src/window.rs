@@ -152,7 +152,8 @@ impl Span {
 
     fn read(text: &str, read: impl Fn(&str) -> Option<u64>, around: u64) -> Option<Span> {
         let (from, to) = text.split_once('-')?;
-        let (from, to) = (read(from)?, read(to)?);
+        let from = read(from)?;
+        let to = read(to)?;
         Some(Span {
             from,
             minutes: (to + around - from) % around,

@@ -31,7 +31,8 @@ async fn load(trios: &[Trio], clients: usize, time: Duration) {
     for client in 0..clients {
         let trio = &trios[client % trios.len()];
         let group = trio.group(trio.leader().await).clone();
-        let (done, latencies) = (done.clone(), latencies.clone());
+        let done = done.clone();
+        let latencies = latencies.clone();
         running.spawn(async move {
             let mut own = Vec::new();
             let mut n = 0;
@@ -144,7 +145,8 @@ async fn idling() {
     }
     println!("{GROUPS} groups formed in {:?}", started.elapsed());
     tokio::time::sleep(Duration::from_secs(8)).await;
-    let (cpu_before, before) = (cpu(), Instant::now());
+    let cpu_before = cpu();
+    let before = Instant::now();
     tokio::time::sleep(Duration::from_secs(10)).await;
     let share = 100.0 * (cpu() - cpu_before).as_secs_f64() / before.elapsed().as_secs_f64();
     println!("{GROUPS} idle groups on 3 hosts: {share:.1} % of a core");

@@ -9,8 +9,8 @@ use openraft::error::{CheckIsLeaderError, ClientWriteError, InitializeError, Raf
 use openraft::{Config, ServerState, SnapshotPolicy};
 use tokio::sync::watch;
 
+use quorate_cipher::Cipher;
 use quorate_region::transport::{Caller, Router};
-use quorate_seal::Cipher;
 
 use crate::first_election::FirstElection;
 use crate::log::LogStore;
@@ -106,7 +106,8 @@ impl Group {
         machine: Arc<dyn StateMachine>,
     ) -> Result<Group, GroupError> {
         let unavailable = |e: &dyn std::fmt::Display| GroupError::Unavailable(e.to_string());
-        let (had_log, cipher) = (config.had_log, &config.cipher);
+        let had_log = config.had_log;
+        let cipher = &config.cipher;
         let config = Config {
             heartbeat_interval: config.heartbeat_ms,
             election_timeout_min: config.election_ms_min,

@@ -19,8 +19,8 @@ use openraft::{RaftLogId, StorageIOError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use quorate_journal::sealed::{Database, Keyspace};
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
+use quorate_journal::encrypted::{Database, Keyspace};
 
 use crate::memory::record::Memory;
 use crate::types::{Entry, LogId, SnapshotMeta, StorageError, Types, Vote, VoterId};
@@ -190,7 +190,8 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        let (store, vote) = (self.clone(), *vote);
+        let store = self.clone();
+        let vote = *vote;
         blocking(move || store.put_meta(VOTE, &vote, ErrorSubject::Vote)).await
     }
 

@@ -119,7 +119,8 @@ impl RaftStateMachine<Types> for Applied {
     ) -> Result<(), StorageError> {
         let data = snapshot.into_inner();
         self.take_over(meta, &data)?;
-        let (store, meta) = (self.store.clone(), meta.clone());
+        let store = self.store.clone();
+        let meta = meta.clone();
         blocking(move || store.save_snapshot(&meta, &data)).await
     }
 
@@ -141,11 +142,9 @@ pub(crate) struct Builder {
 
 impl RaftSnapshotBuilder<Types> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError> {
-        let (store, meta, data) = (
-            self.store.clone(),
-            self.meta.clone(),
-            std::mem::take(&mut self.data),
-        );
+        let store = self.store.clone();
+        let meta = self.meta.clone();
+        let data = std::mem::take(&mut self.data);
         let data = blocking(move || store.save_snapshot(&meta, &data).map(|()| data)).await?;
         Ok(Snapshot {
             meta: self.meta.clone(),

@@ -143,25 +143,31 @@ pub(crate) fn route(
     first_election: Arc<FirstElection>,
     router: &mut Router,
 ) {
-    let (group, part) = (raft.clone(), admission.clone());
+    let group = raft.clone();
+    let part = admission.clone();
     router.on(
         APPEND,
         move |_: Requester, rpc: AppendEntriesRequest<Types>| {
             first_election.end();
-            let (group, takes_part) = (group.clone(), part.takes_part());
+            let group = group.clone();
+            let takes_part = part.takes_part();
             async move { answered(takes_part, group.append_entries(rpc)).await }
         },
     );
-    let (group, part) = (raft.clone(), admission.clone());
+    let group = raft.clone();
+    let part = admission.clone();
     router.on(VOTE, move |_: Requester, rpc: VoteRequest<VoterId>| {
-        let (group, takes_part) = (group.clone(), part.takes_part());
+        let group = group.clone();
+        let takes_part = part.takes_part();
         async move { answered(takes_part, group.vote(rpc)).await }
     });
-    let (group, part) = (raft.clone(), admission.clone());
+    let group = raft.clone();
+    let part = admission.clone();
     router.on(
         SNAPSHOT,
         move |_: Requester, rpc: InstallSnapshotRequest<Types>| {
-            let (group, takes_part) = (group.clone(), part.takes_part());
+            let group = group.clone();
+            let takes_part = part.takes_part();
             #[allow(
                 deprecated,
                 reason = "openraft's own pieces are what this small group needs"

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use openraft::{LeaderId, Membership, RaftLogReader};
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use crate::group::GroupError;
 use crate::log::LogStore;

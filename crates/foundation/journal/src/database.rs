@@ -8,7 +8,7 @@ use std::sync::Arc;
 use fjall::DatabaseBuilder;
 
 use crate::damage::{damage_of, damaged, note_damage};
-use crate::look::look_at;
+use crate::inspection::inspect;
 use crate::syncs::Syncs;
 
 /// fjall's first worker does not compact: it puts such a job back, and spins until another worker is free. With one worker for each
@@ -34,7 +34,7 @@ impl Database {
         folder: &Path,
         configure: impl FnOnce(DatabaseBuilder<fjall::Database>) -> DatabaseBuilder<fjall::Database>,
     ) -> fjall::Result<Database> {
-        let opened = look_at(folder).and_then(|()| {
+        let opened = inspect(folder).and_then(|()| {
             let builder = configure(fjall::Database::builder(folder).worker_threads(WORKERS));
             // fjall asserts some things of the files that it reads.
             catch_unwind(AssertUnwindSafe(|| builder.open())).unwrap_or_else(|_| {

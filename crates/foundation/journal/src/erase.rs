@@ -22,8 +22,9 @@ impl Database {
     /// # Errors
     /// If the disk lacks the room, or a reader keeps the old files.
     pub fn erase_old_values(&self, folder: &Path) -> fjall::Result<()> {
-        self.check_room(folder, 1)?;
-        let (keyspaces, before) = (self.all_keyspaces()?, self.seqno());
+        self.check_space(folder, 1)?;
+        let keyspaces = self.all_keyspaces()?;
+        let before = self.seqno();
         let Some(first) = keyspaces.first() else {
             return Ok(());
         };
@@ -52,7 +53,7 @@ impl Database {
     }
 
     /// Refuses work that could fill the disk: it must take so many more copies of the database.
-    pub(crate) fn check_room(&self, folder: &Path, copies: u64) -> fjall::Result<()> {
+    pub(crate) fn check_space(&self, folder: &Path, copies: u64) -> fjall::Result<()> {
         let needed = self.disk_space()? * copies + 4 * JOURNAL_BYTES as u64;
         if free_bytes(folder)? < needed {
             return Err(

@@ -16,7 +16,7 @@ use std::path::Path;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::damage::damaged;
-use crate::look::{journal, journals};
+use crate::inspection::{journal, journals};
 use crate::needed::Needed;
 
 const NAME: &str = "extent";

@@ -10,14 +10,14 @@
 mod batches;
 mod damage;
 mod database;
+pub mod encrypted;
 mod erase;
 mod extent;
-mod look;
+mod inspection;
 mod mark;
 mod needed;
 mod rewrite;
 mod scrub;
-pub mod sealed;
 mod syncs;
 
 pub use damage::{damage_in, note_damage};

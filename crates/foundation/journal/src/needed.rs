@@ -9,7 +9,7 @@ use std::path::Path;
 
 use fjall::{AbstractTree, Keyspace, KeyspaceCreateOptions};
 
-use crate::look::journal;
+use crate::inspection::journal;
 
 /// A journal that is needed as long as a keyspace has this version of its list of tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

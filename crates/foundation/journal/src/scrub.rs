@@ -11,7 +11,7 @@ use fjall::{AbstractTree, KeyspaceCreateOptions};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::damage::{damage_of, damaged};
-use crate::look::check_journals;
+use crate::inspection::check_journals;
 
 const CHUNK_BYTES: usize = 1 << 20;
 /// The rest after a full chunk, which keeps a scrub below 100 MB/s.
@@ -71,7 +71,9 @@ fn check_tables(db: &fjall::Database) -> fjall::Result<()> {
 }
 
 fn checksum_of(path: &Path) -> io::Result<u128> {
-    let (mut file, mut sum, mut chunk) = (File::open(path)?, Xxh3::new(), vec![0; CHUNK_BYTES]);
+    let mut file = File::open(path)?;
+    let mut sum = Xxh3::new();
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
         let read = file.read(&mut chunk)?;
         sum.update(&chunk[..read]);

@@ -15,7 +15,7 @@ use fjall::PersistMode;
 
 use crate::batches::whole_batches;
 use crate::extent::Extent;
-use crate::look::{journal, journals};
+use crate::inspection::{journal, journals};
 use crate::mark::SyncMark;
 use crate::needed::Witnesses;
 use crate::rewrite::rewrite;

@@ -31,7 +31,8 @@ impl Disk {
         let disk = Disk {
             below: tempfile::tempdir().unwrap(),
         };
-        let (below, image) = (disk.below.path().to_str()?, disk.image());
+        let below = disk.below.path().to_str()?;
+        let image = disk.image();
         let made = run("mount", &["-t", "tmpfs", "-o", "size=40m", "tmpfs", below])
             && std::fs::create_dir(disk.folder()).is_ok()
             && run("truncate", &["-s", "2G", image.to_str()?])

@@ -85,7 +85,8 @@ fn harm(path: &Path, seed: u64) {
 fn a_damaged_file_never_gives_wrong_rows() {
     let seeds = std::env::var("SEEDS").map_or(12, |seeds| seeds.parse().unwrap());
     let folder = tempfile::tempdir().unwrap();
-    let (whole, harmed) = (folder.path().join("whole"), folder.path().join("harmed"));
+    let whole = folder.path().join("whole");
+    let harmed = folder.path().join("harmed");
     let right = write(&whole);
     for file in files(&whole) {
         let name = file.strip_prefix(&whole).unwrap();

@@ -68,7 +68,8 @@ impl Recorder {
     /// The start of the present period, and the time until it ends.
     #[must_use]
     pub fn period(&self) -> (u64, Duration) {
-        let (now_ms, period_ms) = (UnixMillis::now().0, self.minute_s * 1_000);
+        let now_ms = UnixMillis::now().0;
+        let period_ms = self.minute_s * 1_000;
         // The last millisecond keeps a timer from ending just short of the next period.
         (
             now_ms / period_ms * self.minute_s,
@@ -118,7 +119,8 @@ impl Recorder {
         if state.slots.len() >= SLOTS_MAX {
             return false;
         }
-        let (writer, opened_s) = (state.writer, UnixMillis::now().seconds());
+        let writer = state.writer;
+        let opened_s = UnixMillis::now().seconds();
         let open = state.slots.entry(key).or_insert(Open {
             unit,
             writer,
@@ -187,8 +189,10 @@ mod tests {
 
     #[test]
     fn each_sample_counts_once_whether_batches_repeat_or_come_late() {
-        let (metric, one) = (Subject::new("n").metric("m"), Summary::of(1.0, 1.0));
-        let (recorder, mut sent) = (Recorder::default(), Vec::new());
+        let metric = Subject::new("n").metric("m");
+        let one = Summary::of(1.0, 1.0);
+        let recorder = Recorder::default();
+        let mut sent = Vec::new();
         for now_s in [0, u64::MAX, 0] {
             recorder.add(metric.clone(), "Count", 60, &one);
             let batch = recorder.unstored();

@@ -44,7 +44,8 @@ impl Summary {
         if self.count == 0.0 {
             return self.clone_from(other);
         }
-        let (min, max) = (self.min.min(other.min), self.max.max(other.max));
+        let min = self.min.min(other.min);
+        let max = self.max.max(other.max);
         if !self.has_distribution() || !other.has_distribution() {
             self.bins.clear();
         } else if min < max {
@@ -64,7 +65,8 @@ impl Summary {
     /// The value below which this percentage of the samples lies. As at AWS, there is none for totals and for negative samples.
     #[must_use]
     pub fn percentile(&self, percent: f64) -> Option<f64> {
-        let (rank, mut below) = (self.count * percent / 100.0, 0.0);
+        let rank = self.count * percent / 100.0;
+        let mut below = 0.0;
         let found = self.bins.iter().find(|(_, count)| {
             below += count;
             below >= rank

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use crate::document::Malformed;
 use crate::keys::OF_SERVICES;
 use crate::need::{Depth, Need, Unknown};
-use crate::rights::{Circumstances, Principal, Rights};
+use crate::permissions::{Circumstances, Permissions, Principal};
 
 /// Where the values of a key come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl Key {
         let name = text.to_ascii_lowercase();
         let unknown = || {
             Malformed(format!(
-                "Quorate cannot judge the condition key {text:.128}."
+                "Quorate cannot evaluate the condition key {text:.128}."
             ))
         };
         let (service, rest) = name.split_once(':').ok_or_else(unknown)?;
@@ -132,7 +132,7 @@ impl Key {
 
 /// One need of one call.
 pub(crate) struct Facts<'a> {
-    pub(crate) rights: &'a Rights,
+    pub(crate) permissions: &'a Permissions,
     pub(crate) need: &'a Need,
     pub(crate) circumstances: &'a Circumstances<'a>,
 }
@@ -141,14 +141,14 @@ impl Facts<'_> {
     /// Empty if the key is absent.
     pub(crate) fn values(&self, key: &Key) -> Vec<Cow<'_, str>> {
         let Facts {
-            rights,
+            permissions,
             need,
             circumstances: call,
         } = *self;
-        let one: Option<Cow<'_, str>> = match (key.source, &rights.principal) {
+        let one: Option<Cow<'_, str>> = match (key.source, &permissions.principal) {
             (Source::Request, _) => return listed(&need.keys, key),
             (Source::CalledVia, _) if need.via.is_some() => need.via.as_ref().map(Cow::from),
-            (Source::ViaService, _) => listed(&rights.keys, key)
+            (Source::ViaService, _) => listed(&permissions.keys, key)
                 .pop()
                 .or_else(|| Some(need.via.is_some().to_string().into())),
             (Source::EpochTime, _) => Some(call.now_s.to_string().into()),
@@ -159,16 +159,16 @@ impl Facts<'_> {
             (Source::SecureTransport, _) => Some(call.is_secure.to_string().into()),
             (Source::Address, _) => call.source.map(|ip| ip.to_canonical().to_string().into()),
             (Source::UserAgent, _) => call.user_agent.map(Cow::from),
-            (Source::Account, _) => Some(Cow::from(&rights.account)),
+            (Source::Account, _) => Some(Cow::from(&permissions.account)),
             (Source::PrincipalArn, Principal::Role(text))
             | (Source::UserName, Principal::User(text)) => Some(text.into()),
-            (Source::PrincipalArn, _) => Some(Cow::from(&rights.arn)),
+            (Source::PrincipalArn, _) => Some(Cow::from(&permissions.arn)),
             (Source::PrincipalType, Principal::Role(_)) => Some("AssumedRole".into()),
             (Source::PrincipalType, _) => Some("User".into()),
             (Source::PrincipalIsService, _) => Some("false".into()),
-            (Source::UserId, _) => Some(Cow::from(&rights.id)),
+            (Source::UserId, _) => Some(Cow::from(&permissions.id)),
             (Source::Caller | Source::CalledVia | Source::UserName, _) => {
-                return listed(&rights.keys, key);
+                return listed(&permissions.keys, key);
             }
         };
         one.into_iter().collect()

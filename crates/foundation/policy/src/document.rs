@@ -238,7 +238,8 @@ fn listed<T>(
     name: &str,
     read: impl Fn(&Value) -> Result<Vec<T>, Malformed>,
 ) -> Result<Option<Listed<T>>, Malformed> {
-    let (plain, negated) = (statement.get(name), statement.get(format!("Not{name}")));
+    let plain = statement.get(name);
+    let negated = statement.get(format!("Not{name}"));
     require(
         plain.is_none() || negated.is_none(),
         &format!("A statement has either {name} or Not{name}."),

@@ -117,7 +117,9 @@ pub(crate) fn glob(pattern: &[u8], text: &str) -> bool {
             .find(|next| text.is_char_boundary(*next))
             .unwrap_or(text.len())
     };
-    let (mut p, mut t, mut last_star) = (0, 0, None);
+    let mut p = 0;
+    let mut t = 0;
+    let mut last_star = None;
     while t < text.len() {
         match (pattern.get(p), last_star) {
             (Some(&ANY), _) if p + 1 == pattern.len() => return true,

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::keys;
 use crate::pattern::{glob, wildcards};
-use crate::{Circumstances, Demand, Kind, Named, Need, Policy, Principal, Rights};
+use crate::{Circumstances, Demand, Kind, Named, Need, Permissions, Policy, Principal};
 
 const ROLE: &str = "arn:aws:iam::123456789012:role/app";
 const SESSION: &str = "arn:aws:sts::123456789012:assumed-role/app/one";
@@ -23,8 +23,8 @@ fn policy(kind: Kind, changes: &Value) -> Named {
     ("p".into(), Arc::new(Policy::parse(&text, kind).unwrap()))
 }
 
-fn session(statements: &[Value]) -> Rights {
-    Rights {
+fn session(statements: &[Value]) -> Permissions {
+    Permissions {
         principal: Principal::Role(ROLE.into()),
         arn: SESSION.into(),
         policies: statements
@@ -32,12 +32,14 @@ fn session(statements: &[Value]) -> Rights {
             .map(|it| policy(Kind::Identity, it))
             .collect(),
         keys: vec![("aws:PrincipalTag/star".into(), "*".into())],
-        ..Rights::root("123456789012")
+        ..Permissions::root("123456789012")
     }
 }
 
-fn allows(rights: &Rights, need: &Need) -> bool {
-    rights.judge(need, &Circumstances::default()).is_ok()
+fn allows(permissions: &Permissions, need: &Need) -> bool {
+    permissions
+        .evaluate(need, &Circumstances::default())
+        .is_ok()
 }
 
 #[test]
@@ -59,11 +61,15 @@ fn conditions_hold_as_the_guide_says() {
         ("Null", "true", "", true), ("Null", "false", "", false), ("Null", "false", "a", true), ("Bool", "false", "", false),
     ];
     for (operator, own, given, holds) in cases {
-        let rights = session(&[
+        let permissions = session(&[
             json!({ "Condition": { operator: { "AWS:tagkeys": Vec::from_iter(own.split(' ')) } } }),
         ]);
         let need = Need::new("rds:Any", "*").key(keys::aws::TagKeys, given.split_whitespace());
-        assert_eq!(allows(&rights, &need), holds, "{operator} {own} on {given}");
+        assert_eq!(
+            allows(&permissions, &need),
+            holds,
+            "{operator} {own} on {given}"
+        );
     }
 }
 
@@ -86,7 +92,7 @@ fn a_resources_policy_counts_by_whom_it_names() {
     let callers = [
         session(&[]),
         session(&[json!({})]),
-        Rights {
+        Permissions {
             boundary,
             ..session(&[json!({})])
         },
@@ -96,7 +102,9 @@ fn a_resources_policy_counts_by_whom_it_names() {
             policy(kind, &json!({ "Principal": { "AWS": name } })).1,
         ));
         assert_eq!(
-            callers.each_ref().map(|rights| allows(rights, &need)),
+            callers
+                .each_ref()
+                .map(|permissions| allows(permissions, &need)),
             expected,
             "{name}"
         );
@@ -104,7 +112,8 @@ fn a_resources_policy_counts_by_whom_it_names() {
     let unreadable =
         Need::new("dynamodb:Scan", "*").under(Some(Arc::new(Policy::stored("[]", Kind::Resource))));
     assert!(
-        !allows(&callers[1], &unreadable) && allows(&Rights::root("123456789012"), &unreadable)
+        !allows(&callers[1], &unreadable)
+            && allows(&Permissions::root("123456789012"), &unreadable)
     );
 }
 
@@ -195,12 +204,12 @@ fn a_scope_decides_each_object_below_a_prefix() {
         vec![json!({"NotResource": "arn:aws:s3:::b/closed/*"})],
         vec![json!({"Resource": "arn:aws:s3:::b/open/a"})],
     ] {
-        let rights = session(&statements);
+        let permissions = session(&statements);
         assert!(
-            allows(&rights, &below("")) && !allows(&rights, &below("closed/")),
+            allows(&permissions, &below("")) && !allows(&permissions, &below("closed/")),
             "{statements:?}"
         );
-        let scope = rights.scope(&below(""), &Circumstances::default());
+        let scope = permissions.scope(&below(""), &Circumstances::default());
         assert!(
             scope.admits("arn:aws:s3:::b/open/a") && !scope.admits("arn:aws:s3:::b/closed/a"),
             "{statements:?}"
@@ -233,8 +242,11 @@ fn a_step_has_its_service_and_its_region() {
         ("aws:ViaAWSService", "true"),
         ("aws:RequestedRegion", "eu-west-1"),
     ] {
-        let rights = session(&[json!({"Condition": {"StringEquals": {key: value}}})]);
-        assert!(allows(&rights, &step) && !allows(&rights, &direct), "{key}");
+        let permissions = session(&[json!({"Condition": {"StringEquals": {key: value}}})]);
+        assert!(
+            allows(&permissions, &step) && !allows(&permissions, &direct),
+            "{key}"
+        );
     }
 }
 

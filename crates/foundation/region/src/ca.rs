@@ -124,6 +124,7 @@ fn named(common_name: &str) -> DistinguishedName {
 
 /// From long ago: a certificate must also hold for a host whose clock is behind the issuer's, and after the issuer's is set back.
 fn validity() -> (OffsetDateTime, OffsetDateTime) {
-    let (now, span) = (OffsetDateTime::now_utc(), Duration::days(365 * VALID_YEARS));
+    let now = OffsetDateTime::now_utc();
+    let span = Duration::days(365 * VALID_YEARS);
     (now - span, now + span)
 }

@@ -203,7 +203,8 @@ async fn calls_on_one_connection_do_not_wait_for_each_other() {
     let mut never = std::pin::pin!(caller.call::<_, ()>(&node, address, "never", &(), TIMEOUT));
     let sizes = [0, 1, 1_000, 100_000, 3 << 20];
     let echoes = sizes.map(|size| {
-        let (node, caller) = (&node, &caller);
+        let node = &node;
+        let caller = &caller;
         async move {
             let sent = vec![7; size];
             let got: Vec<u8> = caller
@@ -373,7 +374,8 @@ async fn forward(to: SocketAddr, carried: Arc<AtomicUsize>) -> SocketAddr {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lane_skips_a_late_answer_and_reports_a_refusal() {
     let (release, released) = std::sync::mpsc::channel();
-    let (mut router, released) = (Router::default(), std::sync::Mutex::new(released));
+    let mut router = Router::default();
+    let released = std::sync::Mutex::new(released);
     router.on("block", move |who: Requester, (): ()| {
         assert!(who.is_on_lane());
         std::future::ready(Ok::<u64, _>(released.lock().unwrap().recv().unwrap()))

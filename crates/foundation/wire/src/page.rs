@@ -136,7 +136,8 @@ mod tests {
     fn pages_follow_each_other_without_gaps() {
         let all: Vec<u32> = (0..45).collect();
         let key = |n: &u32| format!("{n:04}");
-        let (mut seen, mut next) = (Vec::new(), String::from("MaxRecords=20"));
+        let mut seen = Vec::new();
+        let mut next = String::from("MaxRecords=20");
         for _ in 0..3 {
             let page = request(&next).unwrap().cut(all.clone(), key);
             next = format!("MaxRecords=20&Marker={}", page.marker.unwrap_or_default());

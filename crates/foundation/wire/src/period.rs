@@ -30,7 +30,8 @@ pub fn read_period(
         };
         params.text(name).map(read).transpose()
     };
-    let (start, end) = (instant("StartTime")?, instant("EndTime")?);
+    let start = instant("StartTime")?;
+    let end = instant("EndTime")?;
     let asked = params.integer("Duration")?;
     if let Some(wrong) = asked.filter(|minutes| !(1..=DURATION_MINUTES_MAX).contains(minutes)) {
         return Err(InputError::Invalid(format!(

@@ -23,7 +23,7 @@ const IGNORED_MAX: usize = 32;
 
 /// One action that a client asks of one region.
 #[derive(Debug)]
-pub struct Asked<'a, R> {
+pub struct QueryCall<'a, R> {
     /// As in `CreateDBInstance`.
     pub action: &'a str,
     /// The region.
@@ -54,12 +54,12 @@ pub trait QueryApi: 'static {
 
     /// Carries an action out; the content of its result.
     fn perform(
-        asked: Asked<'_, Self::Region>,
+        asked: QueryCall<'_, Self::Region>,
     ) -> impl Future<Output = Result<Vec<Element>, Self::Error>> + Send;
 
     /// As [`Service::needs`].
     fn needs(
-        asked: Asked<'_, Self::Region>,
+        asked: QueryCall<'_, Self::Region>,
         depth: Depth,
     ) -> impl Future<Output = Result<Vec<Need>, Self::Error>> + Send;
 
@@ -86,7 +86,7 @@ impl<A: QueryApi> QueryService<A> {
         &'a self,
         call: &'a Call,
         form: &'a Form,
-    ) -> Result<Asked<'a, A::Region>, QueryError> {
+    ) -> Result<QueryCall<'a, A::Region>, QueryError> {
         let params = form.root();
         let action = params.text("Action").ok_or(QueryError::MissingAction)?;
         let region = self.regions.get(&call.region).ok_or_else(|| {
@@ -96,7 +96,7 @@ impl<A: QueryApi> QueryService<A> {
                 served: served.join(", "),
             }
         })?;
-        Ok(Asked {
+        Ok(QueryCall {
             action,
             region,
             account: &call.account,
@@ -166,7 +166,8 @@ impl<A: QueryApi> Service for QueryService<A> {
     }
 
     fn refuse(&self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
-        let (status, code) = (error.status, error.code);
+        let status = error.status;
+        let code = error.code;
         query_response::failure(status, code, &error.message, A::NAMESPACE, request_id)
     }
 }

@@ -41,7 +41,9 @@ pub struct Placed {
 /// # Errors
 /// The first id that is no subnet's, or is in a second VPC.
 pub fn spread(ids: &[&str], zones: &[ZoneName], known: &[Subnet]) -> Result<Placed, String> {
-    let (mut in_turn, mut subnets, mut vpc) = (zones.iter().cycle(), Vec::new(), None);
+    let mut in_turn = zones.iter().cycle();
+    let mut subnets = Vec::new();
+    let mut vpc = None;
     for &id in ids {
         let allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';
         if id.is_empty() || id.len() > SUBNET_CHARS_MAX || !id.chars().all(allowed) {

@@ -25,7 +25,7 @@ pub use database::CalmDatabase;
 /// Pause of a client between two requests.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Time between two looks at who leads.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How late a sleep of this length ends tells how busy the machine is.
 const TICK: Duration = Duration::from_millis(20);
 /// A paused zone is replaced within this.
@@ -154,16 +154,16 @@ pub async fn run_calm(
     let clients = Clients::start(resources, start);
     let mut verdict = CalmVerdict::default();
     let mut known = region.state().await?;
-    let mut next_look = start;
+    let mut next_poll = start;
     while start.elapsed() < lasts {
         let asleep = Instant::now();
         tokio::time::sleep(TICK).await;
         let late = asleep.elapsed().saturating_sub(TICK);
         verdict.timers_late_ms = verdict.timers_late_ms.max(ms(late));
-        if Instant::now() < next_look {
+        if Instant::now() < next_poll {
             continue;
         }
-        next_look = Instant::now() + LOOK_EVERY;
+        next_poll = Instant::now() + POLL_EVERY;
         // A region that does not answer shows in its clients' requests.
         if let Ok(state) = region.state().await {
             for change in changes(&known, &state) {
@@ -199,7 +199,7 @@ async fn notice(region: &dyn CalmRegion, faults: &dyn FaultTarget) -> anyhow::Re
             {
                 return ms(paused.elapsed());
             }
-            tokio::time::sleep(LOOK_EVERY / 4).await;
+            tokio::time::sleep(POLL_EVERY / 4).await;
         }
     };
     let noticed = tokio::time::timeout(NOTICED_WITHIN, replaced).await.ok();

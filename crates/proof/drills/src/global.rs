@@ -21,7 +21,7 @@ const DELETE_EVERY: u64 = 5;
 /// The regions share this machine's clock, and stamps count its milliseconds.
 const SKEW_US: u64 = 2_000;
 const AGREED_WITHIN: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 
 /// A global table of the drill's own. Regions are counted in the order of their names in `regions`.
 pub trait DrillGlobalTable {
@@ -161,7 +161,7 @@ pub async fn run_global(
         if verdict.is_kept() || restored.elapsed() > AGREED_WITHIN {
             break verdict;
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_EVERY).await;
     };
     let count = |region: &String| {
         history
@@ -189,7 +189,8 @@ async fn write(
     began: Instant,
     lasts: Duration,
 ) -> Vec<Write> {
-    let (name, mut history) = (table.regions().swap_remove(region), Vec::new());
+    let name = table.regions().swap_remove(region);
+    let mut history = Vec::new();
     for count in (1..).take_while(|_| began.elapsed() < lasts) {
         let key = format!("item-{}", count * u64::from(client) % KEYS);
         let value = (count % DELETE_EVERY > 0).then_some(u64::from(client) << 32 | count);

@@ -144,10 +144,8 @@ pub async fn run_lost_region(
         clients,
         ..WorkloadConfig::default()
     };
-    let (workload, began) = (
-        Workload::start(&ledger, config),
-        tokio::time::Instant::now(),
-    );
+    let workload = Workload::start(&ledger, config);
+    let began = tokio::time::Instant::now();
     let note = |line: &str| {
         let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         tell(ms, line);

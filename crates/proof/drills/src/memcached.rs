@@ -57,7 +57,8 @@ impl Ledger for MemcachedLedger {
 
     fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
-            let (mut session, mut rows) = (self.open().await?, Vec::new());
+            let mut session = self.open().await?;
+            let mut rows = Vec::new();
             let attempted = self.attempted().clone();
             for id in attempted {
                 if session.has(id).await? {

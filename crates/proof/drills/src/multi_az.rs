@@ -21,7 +21,7 @@ use crate::workload::{Ledger, Workload, WorkloadConfig};
 use story::Story;
 
 /// Time between two looks at the instance.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_EVERY: Duration = Duration::from_millis(200);
 /// Time between two attempts to read the rows back.
 const READ_AGAIN: Duration = Duration::from_millis(500);
 /// How long reading the rows back is tried.
@@ -205,7 +205,7 @@ async fn await_writes(
             if let Ok(state) = region.state(id).await {
                 story.note_state(workload, &state);
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     };
     let resumed = tokio::select! {
@@ -247,7 +247,7 @@ async fn await_steady(
             Instant::now() < deadline,
             "{id} was not available with a standby in sync within {within:?}: {last}"
         );
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 

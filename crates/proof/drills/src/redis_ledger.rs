@@ -130,7 +130,8 @@ struct RedisSession {
 
 impl RedisSession {
     async fn add(&mut self, id: WriteId) -> anyhow::Result<()> {
-        let (mut add, mut wait) = (cmd("HINCRBY"), cmd("WAIT"));
+        let mut add = cmd("HINCRBY");
+        let mut wait = cmd("WAIT");
         add.arg(&self.key).arg(id.0).arg(1);
         add.exec_async(&mut self.connection).await?;
         if self.waits {

@@ -45,7 +45,8 @@ pub async fn run_scaling(
     faults: &dyn FaultTarget,
     tell: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<ScalingVerdict> {
-    let (mut seconds, mut acknowledged) = (Vec::new(), BTreeSet::new());
+    let mut seconds = Vec::new();
+    let mut acknowledged = BTreeSet::new();
     let rates = PHASES
         .into_iter()
         .flat_map(|(seconds, rate)| std::iter::repeat_n(rate, seconds));
@@ -54,9 +55,11 @@ pub async fn run_scaling(
         "a second stands for a minute; # is a write, and | the table's write capacity",
     );
     for (second, rate) in rates.enumerate() {
-        let (mut writes, ms) = (JoinSet::new(), 1_000 * second as u64);
+        let mut writes = JoinSet::new();
+        let ms = 1_000 * second as u64;
         for client in 0..rate {
-            let (table, id) = (table.clone(), WriteId(ms + u64::from(client)));
+            let table = table.clone();
+            let id = WriteId(ms + u64::from(client));
             writes.spawn(async move {
                 tokio::time::sleep(Duration::from_secs(1) * (client + 1) / rate).await;
                 (table.append(client, id).await == Reply::Done).then_some(id)
@@ -92,10 +95,8 @@ pub async fn run_scaling(
         });
         acknowledged.extend(done);
     }
-    let (found, peak) = (
-        BTreeSet::from_iter(table.ledger().await?),
-        PHASES[2].1 as usize,
-    );
+    let found = BTreeSet::from_iter(table.ledger().await?);
+    let peak = PHASES[2].1 as usize;
     let has_followed = seconds.iter().any(|it| it.capacity >= peak)
         && seconds.last().is_some_and(|it| it.capacity < peak);
     Ok(ScalingVerdict {

@@ -49,7 +49,8 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
             .filter(|replica| replica.record().serves)
             .cloned()
             .collect();
-        let (replica, start_us) = (world.pick(&serving), world.elapsed_us());
+        let replica = world.pick(&serving);
+        let start_us = world.elapsed_us();
         let name = (start_us / NEW_KEY_EVERY_US + world.below(KEYS_AT_ONCE)).to_string();
         let item = Item::from([(KEY.to_owned(), AttributeValue::S(name.clone()))]);
         let key = replica
@@ -98,7 +99,8 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
 
 impl Request {
     async fn read(&self) -> Result<Option<u64>, Trouble> {
-        let (world, partition) = (&self.seat.replica.world, self.seat.partition());
+        let world = &self.seat.replica.world;
+        let partition = self.seat.partition();
         if partition.is_strong() && world.flaw != Some(Flaw::ReadAtHome) {
             let is_scan = world.below(8) == 0;
             protocol::catch_up(
@@ -117,8 +119,10 @@ impl Request {
 
     /// Puts a value, or deletes. Returns the answer, and what was replaced.
     async fn write(&self, value: Option<u64>) -> (Answer, Option<u64>) {
-        let (world, member) = (&self.seat.replica.world, self.seat.replica.id);
-        let (start_us, mut item) = (world.elapsed_us(), self.item.clone());
+        let world = &self.seat.replica.world;
+        let member = self.seat.replica.id;
+        let start_us = world.elapsed_us();
+        let mut item = self.item.clone();
         item.extend(value.map(|value| (VALUE.to_owned(), AttributeValue::S(value.to_string()))));
         let op = match value {
             Some(_) => WriteOp::Put {

@@ -21,7 +21,8 @@ pub(crate) async fn strike(world: Arc<World>) {
         .filter(|replica| replica.exists())
         .cloned()
         .collect();
-    let (one, other) = (world.pick(&all), world.pick(&all));
+    let one = world.pick(&all);
+    let other = world.pick(&all);
     let seat = world.pick(&one.seats());
     match world.below(8) {
         0 | 1 => {
@@ -41,7 +42,8 @@ pub(crate) async fn strike(world: Arc<World>) {
             .ahead_ms
             .store(world.below(world.skew_ms + 1), Ordering::Relaxed),
         4 => {
-            let (range, right) = (seat.partition().spec().range, PartitionId(world.number()));
+            let range = seat.partition().spec().range;
+            let right = PartitionId(world.number());
             let split = Effect::Split {
                 at: range.first.midpoint(range.last),
                 right,

@@ -78,7 +78,9 @@ impl Replica {
             applied: Notify::new(),
         });
         held(&self.logs).push(log.clone());
-        let (planner, planned, sender) = (self.clone(), log.clone(), self.clone());
+        let planner = self.clone();
+        let planned = log.clone();
+        let sender = self.clone();
         // Both fail under faults, and go on from the partition's state as a node does.
         tokio::spawn(async move {
             while planner.exists() {
@@ -192,13 +194,11 @@ impl Envoy for Replica {
     }
 
     async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, Trouble> {
-        let (world, told) = (
-            self.world.clone(),
-            Group {
-                own: peer,
-                ..group.clone()
-            },
-        );
+        let world = self.world.clone();
+        let told = Group {
+            own: peer,
+            ..group.clone()
+        };
         let work = move || async move {
             let create = || {
                 (told.here().state == MemberState::Creating)

@@ -53,7 +53,7 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
     let folder = tempfile::tempdir().expect("there is a folder for temporary files");
     let store = Store::open_with(
         folder.path(),
-        &quorate_seal::Cipher::ephemeral(),
+        &quorate_cipher::Cipher::ephemeral(),
         Limits {
             shared_page_items: 5,
             ..Limits::default()
@@ -81,11 +81,11 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
             task.await.expect("clients and faults do not panic");
         }
         sleep(CALM).await;
-        judge(&world, &owner.await.expect("the owner does not panic"))
+        verify(&world, &owner.await.expect("the owner does not panic"))
     })
 }
 
-fn judge(world: &World, home: &Arc<Replica>) -> Report {
+fn verify(world: &World, home: &Arc<Replica>) -> Report {
     // Replicas hold the world, so it lets go of them.
     let state = std::mem::take(&mut *world.state());
     let mut members = home
@@ -94,7 +94,8 @@ fn judge(world: &World, home: &Arc<Replica>) -> Report {
         .map(|group| group.peers())
         .unwrap_or_default();
     members.insert(home.id);
-    let (mut unfinished, mut regions) = (Vec::new(), Vec::new());
+    let mut unfinished = Vec::new();
+    let mut regions = Vec::new();
     let mut streams = Vec::new();
     for (id, replica) in &state.replicas {
         // The last region of a table that was taken apart has the newest items, and waits for no others.
@@ -131,7 +132,8 @@ fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
     let mut items = Items::new();
     for seat in replica.seats() {
         let partition = seat.partition();
-        let (range, sharing) = (partition.spec().range, partition.sharing());
+        let range = partition.spec().range;
+        let sharing = partition.sharing();
         let page = partition.scan(&ScanPlan {
             index: IndexRef::Table,
             range,

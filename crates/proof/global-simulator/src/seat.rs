@@ -42,7 +42,8 @@ impl Seat {
         hold: Option<Hold>,
     ) -> Result<bool, Trouble> {
         self.confirm().await?;
-        let (seat, world) = (self.clone(), &self.replica.world);
+        let seat = self.clone();
+        let world = &self.replica.world;
         let slowest_ms = if world.mishap(40) { 400 } else { 5 };
         let applied = tokio::spawn(async move {
             let _hold = hold;
@@ -103,7 +104,9 @@ impl Leader for Seat {
     }
 
     async fn ask(&self, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
-        let (world, from, mut ask) = (self.replica.world.clone(), self.replica.id, ask.clone());
+        let world = self.replica.world.clone();
+        let from = self.replica.id;
+        let mut ask = ask.clone();
         let work = move || async move {
             let there = world
                 .replica(to)

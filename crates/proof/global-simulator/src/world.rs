@@ -148,7 +148,9 @@ impl World {
     {
         let (tell, mut told) = mpsc::unbounded_channel();
         for late_ms in [1].into_iter().chain(self.mishap(8).then_some(LATE_MS)) {
-            let (world, work, tell) = (self.clone(), work.clone(), tell.clone());
+            let world = self.clone();
+            let work = work.clone();
+            let tell = tell.clone();
             tokio::spawn(async move {
                 world.pause(late_ms).await;
                 if world.arrives(from, to).await {

@@ -255,7 +255,8 @@ impl Search<'_> {
 
     fn run(mut self) -> Found {
         let mut from = 0;
-        let (mut longest, mut stuck) = (0, 0);
+        let mut longest = 0;
+        let mut stuck = 0;
         for _ in 0..STEPS_MAX {
             if self.order.len() == self.steps.len() {
                 return Found::Order;

@@ -33,7 +33,7 @@ pub(crate) enum Fate {
 
 /// What all clients were told.
 #[derive(Default)]
-pub(crate) struct History {
+pub(crate) struct ClientHistory {
     pub(crate) operations: Vec<Operation>,
     /// Items that are written once.
     pub(crate) uniques: BTreeMap<String, Fate>,
@@ -54,7 +54,7 @@ pub(crate) struct History {
 pub(crate) struct Outside {
     pub(crate) stage: Stage,
     pub(crate) catalog: Arc<Mutex<Catalog>>,
-    pub(crate) history: Arc<Mutex<History>>,
+    pub(crate) history: Arc<Mutex<ClientHistory>>,
     hints: Arc<Mutex<BTreeMap<u64, usize>>>,
 }
 
@@ -119,7 +119,7 @@ impl Outside {
         }
     }
 
-    pub(crate) fn history(&self) -> MutexGuard<'_, History> {
+    pub(crate) fn history(&self) -> MutexGuard<'_, ClientHistory> {
         self.history.lock().expect("no holder panics")
     }
 

@@ -17,13 +17,13 @@ mod controller;
 mod disk;
 mod faults;
 mod items;
-mod judge;
 mod observe;
 mod randomness;
 mod rules;
 mod run;
 mod site;
 mod stage;
+mod verify;
 mod world;
 
 pub use observe::Breach;

@@ -91,7 +91,7 @@ fn run(seed: u64, rules: Rules) -> io::Result<Ran> {
         world.step()?;
     }
     let recovered_ms = (world.now_us() - calm_us) / 1_000;
-    world.judge();
+    world.verify();
     Ok(report(&world, recovered_ms))
 }
 

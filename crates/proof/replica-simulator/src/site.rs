@@ -22,7 +22,7 @@ use crate::rules::Rules;
 use crate::stage::{Stage, node_id, voter};
 
 /// Time between two looks at the catalog.
-const LOOK_EVERY: Duration = Duration::from_millis(120);
+const POLL_EVERY: Duration = Duration::from_millis(120);
 /// Longest change of voters.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(6);
 
@@ -123,11 +123,11 @@ impl Site {
     /// Keeps the replicas as the catalog says, as `PartitionHost::run` does.
     pub(crate) async fn run(self: Arc<Self>, mut done: mpsc::UnboundedReceiver<SplitDone>) {
         loop {
-            self.look().await;
+            self.poll().await;
             tokio::select! {
                 biased;
                 Some(done) = done.recv() => self.start_right_half(done).await,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_EVERY) => {}
             }
         }
     }
@@ -156,7 +156,7 @@ impl Site {
         }
     }
 
-    async fn look(&self) {
+    async fn poll(&self) {
         let mut placements: Vec<(u64, Placement)> = Vec::new();
         for (number, placement) in &self.catalog().partitions {
             if placement.placed.contains(&self.node) {
@@ -232,7 +232,8 @@ impl Site {
     }
 
     async fn start_right_half(&self, done: SplitDone) {
-        let (left, right) = (done.left.0, done.right.0);
+        let left = done.left.0;
+        let right = done.right.0;
         // Those of the moment of the split, which all replicas have to begin with: no voters change between the decision
         // and its publication.
         let voters = {

@@ -83,10 +83,10 @@ impl Clocked {
         });
     }
 
-    pub(crate) fn within<T>(&self, look: impl FnOnce() -> T) -> T {
+    pub(crate) fn within<T>(&self, poll: impl FnOnce() -> T) -> T {
         simulate_clock(self.base);
         let _inside = self.runtime.enter();
-        look()
+        poll()
     }
 }
 
@@ -303,7 +303,7 @@ impl World {
             }
         }
         self.people.run(STEP_US);
-        self.look(now_us);
+        self.poll(now_us);
         Ok(())
     }
 
@@ -362,7 +362,7 @@ impl World {
     }
 
     /// What is never to be seen at any moment.
-    fn look(&mut self, now_us: u64) {
+    fn poll(&mut self, now_us: u64) {
         let mut leases: Vec<(u64, usize)> = Vec::new();
         let mut breaches = Vec::new();
         for (index, node) in self.nodes.iter().enumerate() {

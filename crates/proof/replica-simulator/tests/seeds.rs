@@ -131,8 +131,12 @@ fn run_seeds(
 }
 
 fn check(seeds: impl Iterator<Item = u64>) {
-    let (mut runs, mut acknowledged, mut leaderships, mut snapshots) = (0, 0, 0, 0);
-    let (mut partitions, mut failed) = (0, Vec::new());
+    let mut runs = 0;
+    let mut acknowledged = 0;
+    let mut leaderships = 0;
+    let mut snapshots = 0;
+    let mut partitions = 0;
+    let mut failed = Vec::new();
     run_seeds(seeds, "", |told| {
         runs += 1;
         acknowledged += told.figure("acknowledged");
@@ -176,7 +180,8 @@ fn every_promise_is_kept_in_every_seed() {
 #[test]
 fn the_same_seed_is_the_same_run() {
     for seed in [3, 9] {
-        let (one, other) = (end(begin(seed, "")), end(begin(seed, "")));
+        let one = end(begin(seed, ""));
+        let other = end(begin(seed, ""));
         assert!(one.ran.contains("hash"), "{}", one.all);
         assert_eq!(one.ran, other.ran);
     }

@@ -17,7 +17,7 @@ use crate::record::{Database, ID, database, index_of, node_id};
 use crate::world::{Event, World};
 
 /// Times of the agent, as in `rds::agent`.
-const LOOK_EVERY_MS: u64 = 500;
+const POLL_EVERY_MS: u64 = 500;
 const STANDBY_LOSS_MS: u64 = 1_500;
 /// Lag that counts as caught up, in writes.
 const CAUGHT_UP_WRITES: usize = 40;
@@ -27,31 +27,31 @@ impl World {
     pub(crate) fn wake(&mut self, node: usize, ms: u64) {
         let at = self.now + ms.max(1);
         let agent = &mut self.nodes[node].agent;
-        if agent.look_at.is_some_and(|due| due <= at) {
+        if agent.inspect.is_some_and(|due| due <= at) {
             return;
         }
-        agent.look_at = Some(at);
-        agent.look_token += 1;
-        let token = agent.look_token;
-        self.after(ms, Event::Look(node, token));
+        agent.inspect = Some(at);
+        agent.poll_token += 1;
+        let token = agent.poll_token;
+        self.after(ms, Event::Poll(node, token));
     }
 
-    pub(crate) fn look_due(&mut self, node: usize, token: u64) {
+    pub(crate) fn poll_due(&mut self, node: usize, token: u64) {
         let agent = &mut self.nodes[node].agent;
-        if agent.look_token == token {
-            agent.look_at = None;
-            self.look(node);
+        if agent.poll_token == token {
+            agent.inspect = None;
+            self.poll(node);
         }
     }
 
     /// A look: what is next is put into the queue.
-    pub(crate) fn look(&mut self, node: usize) {
+    pub(crate) fn poll(&mut self, node: usize) {
         if self.nodes[node].agent.busy || !self.nodes[node].up {
             return;
         }
         self.notice_exit(node);
         let Some(database) = database(&self.nodes[node].view).map(|stored| stored.record) else {
-            self.wake(node, LOOK_EVERY_MS);
+            self.wake(node, POLL_EVERY_MS);
             return;
         };
         let effects = match database.topology.role_of(&node_id(node)) {
@@ -62,7 +62,7 @@ impl World {
         if effects.is_empty()
             || self.nodes[node].disk.data.is_none() && effects.contains(&Effect::Leave)
         {
-            let pause = self.pick(50, LOOK_EVERY_MS);
+            let pause = self.pick(50, POLL_EVERY_MS);
             self.wake(node, pause);
             return;
         }
@@ -268,7 +268,8 @@ impl World {
 
     /// As `SyncWatch::see` and `Member::keep_in_step`.
     fn keep_in_step(&mut self, node: usize, database: &Database) -> Vec<Effect> {
-        let (now, rules) = (self.now, self.rules);
+        let now = self.now;
+        let rules = self.rules;
         let topology = &database.topology;
         let standby = topology
             .standby()

@@ -11,7 +11,7 @@ use crate::record::{Database, NODES, database, index_of, node_id};
 use crate::world::{Event, Proposal, World};
 
 /// Time between two looks.
-const LOOK_EVERY_MS: u64 = 200;
+const POLL_EVERY_MS: u64 = 200;
 /// How long a standby's zone may stay away before another zone gets the standby.
 const REPLACE_AFTER_MS: u64 = 6_000;
 /// How long a decision may be on its way.
@@ -19,7 +19,7 @@ const COMMIT_TIMEOUT_MS: u64 = 1_500;
 
 impl World {
     pub(crate) fn control(&mut self, node: usize) {
-        self.after(LOOK_EVERY_MS, Event::Control(node));
+        self.after(POLL_EVERY_MS, Event::Control(node));
         if !self.nodes[node].up {
             return;
         }
@@ -32,7 +32,7 @@ impl World {
         let Some(leading) = self.nodes[node].leading.as_mut() else {
             return;
         };
-        leading.table.look(at);
+        leading.table.poll(at);
         let mut alive = [false; NODES];
         for (index, alive) in alive.iter_mut().enumerate() {
             let session = leading.table.session(&node_id(index), at, ended[index]);
@@ -43,7 +43,8 @@ impl World {
         if leading.busy_until > now {
             return;
         }
-        let (term, silent_since) = (leading.term, leading.silent_since);
+        let term = leading.term;
+        let silent_since = leading.silent_since;
         let Some(stored) = database(&self.nodes[node].view) else {
             return;
         };
@@ -94,7 +95,7 @@ impl World {
             order: database.order.as_ref().filter(|_| !database.names_second),
             primary_alive: is_alive(seen.primary.as_ref()?),
             standby_alive: seen.standby().is_some_and(|(node, _)| is_alive(node)),
-            only_standby_has_room: false,
+            only_standby_has_space: false,
             only_standby_stays: false,
         });
         let mut record = database.clone();

@@ -79,7 +79,7 @@ impl World {
         }
         let Some(effect) = self.nodes[node].agent.queue.front().copied() else {
             self.nodes[node].agent.busy = false;
-            self.look(node);
+            self.poll(node);
             return;
         };
         match self.perform(node, turn, effect) {

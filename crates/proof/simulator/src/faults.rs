@@ -115,7 +115,7 @@ impl World {
         zone.end_engine(Exit::Killed);
         zone.agent = Agent {
             turn: zone.agent.turn + 1,
-            look_token: zone.agent.look_token + 1,
+            poll_token: zone.agent.poll_token + 1,
             ..Agent::default()
         };
         zone.leading = None;
@@ -237,7 +237,7 @@ impl World {
                 if !self.nodes[node].up {
                     self.observed.note(self.now, || format!("{node} starts"));
                     self.nodes[node].up = true;
-                    self.nodes[node].agent.look_at = None;
+                    self.nodes[node].agent.inspect = None;
                     self.wake(node, 5);
                 }
             }

@@ -23,8 +23,8 @@ pub(crate) struct Agent {
     pub(crate) turn: u64,
     pub(crate) busy: bool,
     /// When it looks next, and the number of that look.
-    pub(crate) look_at: Option<u64>,
-    pub(crate) look_token: u64,
+    pub(crate) inspect: Option<u64>,
+    pub(crate) poll_token: u64,
     pub(crate) attempts: u32,
     /// The run of the engine that it knows of.
     pub(crate) engine: Option<u64>,

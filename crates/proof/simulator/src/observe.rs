@@ -157,7 +157,8 @@ impl World {
             return;
         };
         let topology = &after.topology;
-        let (now, epoch) = (self.now, topology.epoch);
+        let now = self.now;
+        let epoch = topology.epoch;
         let line = format!(
             "catalog: epoch {epoch} primary {:?} serving {:?} in_sync {} down {} members {:?}",
             topology.primary.as_ref().map(index_of),
@@ -263,7 +264,7 @@ impl World {
     }
 
     /// The checks of the end, on the data of the primary that the catalog names.
-    pub(crate) fn judge(&mut self) {
+    pub(crate) fn verify(&mut self) {
         for breach in check_fencing(&self.observed.fencing) {
             self.breach(Breach::Fencing(breach));
         }

@@ -67,7 +67,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> Ran {
     while world.now < end {
         world.step();
     }
-    world.judge();
+    world.verify();
     Ran {
         breaches: world.observed.breaches.clone(),
         acknowledged: world.observed.acknowledged(),
@@ -135,7 +135,7 @@ pub(crate) fn state_of(world: &World) -> String {
             node.lease_held(world.now),
             agent.busy,
             agent.queue.front(),
-            agent.look_at,
+            agent.inspect,
             node.disk.marker,
             node.engine
                 .as_ref()

@@ -14,7 +14,8 @@ impl World {
         if !self.nodes[node].up || (self.lags(node) && !self.rules.renew_without_view) {
             return;
         }
-        let (life, sent) = (self.nodes[node].life, self.nodes[node].local(self.now));
+        let life = self.nodes[node].life;
+        let sent = self.nodes[node].local(self.now);
         if let Some(leader) = self.region.leader {
             self.send(node, leader, Event::Renewal(node, life, sent, leader));
         }

@@ -29,7 +29,9 @@ impl World {
         let Some(upstream) = engine.upstream else {
             return;
         };
-        let (run, connection, heard_at) = (engine.run, engine.connection, engine.heard_at);
+        let run = engine.run;
+        let connection = engine.connection;
+        let heard_at = engine.heard_at;
         let there = self.nodes[upstream].engine.as_ref().map(|e| e.run);
         // A process that ended closes its connections; a link that is cut, or a stopped zone, says nothing.
         let closed =

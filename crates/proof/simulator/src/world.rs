@@ -33,7 +33,7 @@ pub(crate) struct Proposal {
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
     /// The agent of a node looks, if it has nothing else to do.
-    Look(usize, u64),
+    Poll(usize, u64),
     /// The agent carries out its next effect.
     Act(usize, u64),
     /// The agent has waited long enough.
@@ -94,7 +94,7 @@ impl Event {
     /// The node whose process must run for it to happen.
     fn process(&self) -> Option<usize> {
         match self {
-            Event::Look(n, _)
+            Event::Poll(n, _)
             | Event::Act(n, _)
             | Event::GiveUp(n, _)
             | Event::Newest(n, ..)
@@ -265,7 +265,7 @@ impl World {
 
     fn happen(&mut self, event: Event) {
         match event {
-            Event::Look(node, token) => self.look_due(node, token),
+            Event::Poll(node, token) => self.poll_due(node, token),
             Event::Act(node, turn) => self.act(node, turn),
             Event::GiveUp(node, turn) => self.give_up(node, turn),
             Event::Newest(node, turn, store) => self.newest(node, turn, store),

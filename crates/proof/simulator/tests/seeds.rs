@@ -25,7 +25,9 @@ fn report(seed: u64, ran: &Ran) -> String {
 fn every_promise_is_kept_in_every_seed() {
     let from = number("FROM").unwrap_or(0);
     let seeds = number("SEEDS").unwrap_or(SEEDS_DEFAULT);
-    let (mut acknowledged, mut promotions, mut slowest) = (0, 0, 0);
+    let mut acknowledged = 0;
+    let mut promotions = 0;
+    let mut slowest = 0;
     let mut failed = Vec::new();
     for seed in from..from + seeds {
         let ran = run_seed(seed, Rules::default());
@@ -144,7 +146,8 @@ fn one_seed() {
 
 #[test]
 fn the_same_seed_tells_the_same_story() {
-    let (one, other) = (run_seed(7, Rules::default()), run_seed(7, Rules::default()));
+    let one = run_seed(7, Rules::default());
+    let other = run_seed(7, Rules::default());
     assert_eq!(
         (one.story, one.acknowledged),
         (other.story, other.acknowledged)

@@ -83,7 +83,8 @@ impl World {
         let Some(after) = stage.catalog.groups.get(&group) else {
             return;
         };
-        let (before, after) = (before.copies(), after.copies());
+        let before = before.copies();
+        let after = after.copies();
         stage.tell(|| format!("group {group}: {after:?}"));
         for copy in before.difference(&after) {
             let place = Place { group, copy: *copy };

@@ -113,7 +113,8 @@ impl World {
         let nodes = self.nodes.len();
         let first = self.stage.chance.below(nodes);
         let next = first + nodes / 3 * (1 + self.stage.chance.below(2));
-        let (one, other) = (self.third(first), self.third(next));
+        let one = self.third(first);
+        let other = self.third(next);
         let both_ways = self.stage.chance.percent(70);
         let lasts = self.stage.chance.between(30, 300);
         let meets = (0..nodes).filter(|n| !one.contains(n) && !other.contains(n));
@@ -178,7 +179,7 @@ impl World {
         };
         // A keeper's pages lie on the disk that has its siblings' logs.
         let shares_disk = |other: &Place| {
-            !stage.rules.without_keepers && stage.places.get(other) == stage.places.get(&place)
+            !stage.rules.without_page_holders && stage.places.get(other) == stage.places.get(&place)
         };
         let lost: Vec<Place> = members
             .into_iter()
@@ -246,7 +247,8 @@ impl World {
 
     /// Copies that have again what they had lost are as good as the others.
     pub(crate) fn forget_repaired(&mut self) {
-        let (nodes, places) = (&self.nodes, &self.stage.places);
+        let nodes = &self.nodes;
+        let places = &self.stage.places;
         self.stage.damaged.retain(|place, damage| {
             let node = places.get(place).and_then(|node| nodes.get(*node));
             let Some(copy) = node.and_then(|node| node.copies.get(place)) else {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
-use quorate_volume::protocol::{GroupIndex, History, Lsn, PageId, Record, VolumeEpoch};
+use quorate_volume::protocol::{CutHistory, GroupIndex, Lsn, PageId, Record, VolumeEpoch};
 
 use crate::live::PAGE_BYTES;
 
@@ -27,9 +27,9 @@ pub(crate) struct Ledger {
     pub(crate) made: BTreeMap<Lsn, Made>,
     by_page: BTreeMap<PageId, Vec<Lsn>>,
     /// The history that each recovery decided on.
-    pub(crate) decided: BTreeMap<VolumeEpoch, History>,
+    pub(crate) decided: BTreeMap<VolumeEpoch, CutHistory>,
     /// Those that were finished: these writers wrote.
-    pub(crate) finished: BTreeMap<VolumeEpoch, History>,
+    pub(crate) finished: BTreeMap<VolumeEpoch, CutHistory>,
     /// Each writer's last acknowledgement.
     pub(crate) acknowledged: BTreeMap<VolumeEpoch, Lsn>,
 }
@@ -54,7 +54,7 @@ impl Ledger {
     }
 
     /// A page by this history, as of `at`.
-    pub(crate) fn page(&self, page: PageId, history: &History, at: Lsn) -> Bytes {
+    pub(crate) fn page(&self, page: PageId, history: &CutHistory, at: Lsn) -> Bytes {
         let mut bytes = BytesMut::zeroed(PAGE_BYTES);
         let lsns = self.by_page.get(&page).into_iter().flatten();
         for made in lsns

@@ -90,12 +90,17 @@ impl Live {
     }
 
     /// Drops its pages, and the records that its keeper has in pages.
-    pub(crate) fn rely_on(&mut self, base: Lsn, keeper: &SegmentState, rules: Rules) -> Vec<Entry> {
+    pub(crate) fn rely_on(
+        &mut self,
+        base: Lsn,
+        page_holder: &SegmentState,
+        rules: Rules,
+    ) -> Vec<Entry> {
         if self.is_log_only && base <= self.base {
             return Vec::new();
         }
-        let history = Some(&keeper.history).filter(|_| !rules.relies_without_history);
-        let stored = self.segment.pulled(history, [], keeper.complete);
+        let history = Some(&page_holder.history).filter(|_| !rules.relies_without_history);
+        let stored = self.segment.pulled(history, [], page_holder.complete);
         let mut entries = self.store(&stored, &[], rules);
         entries.extend([self.clear_pages(rules), self.rest_on(base, rules)]);
         entries
@@ -162,7 +167,7 @@ impl Live {
             PagesDuty::RelyOn(_) | PagesDuty::Wait => false,
         };
         if let Some((base, pages)) = followers.pages.filter(is_of_use) {
-            if !rules.without_keepers {
+            if !rules.without_page_holders {
                 // A crash may cut the filling short here.
                 entries.push(self.clear_pages(rules));
             }

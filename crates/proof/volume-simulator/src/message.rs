@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    Adopt, Append, Complete, GroupIndex, History, Lsn, PageId, Pull, Record, Refusal, Sealed,
+    Adopt, Append, Complete, CutHistory, GroupIndex, Lsn, PageId, Pull, Record, Refusal, Sealed,
     Speaker, VolumeEpoch,
 };
 
@@ -31,7 +31,7 @@ pub(crate) struct Reached {
 /// What a copy sends a peer that asked.
 #[derive(Debug, Clone)]
 pub(crate) struct Followers {
-    pub(crate) history: Option<History>,
+    pub(crate) history: Option<CutHistory>,
     pub(crate) records: Vec<Record>,
     pub(crate) complete: Complete,
     /// Where the peer's pages stand, and the pages, when the asker lacks what they hold.
@@ -95,11 +95,11 @@ pub(crate) enum Body {
         boot: u64,
         followers: Followers,
     },
-    Look {
+    Poll {
         to: Place,
         view: u64,
     },
-    Looked {
+    Polled {
         from: Place,
         view: u64,
         sealed: Sealed,

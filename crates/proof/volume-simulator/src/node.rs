@@ -86,16 +86,16 @@ impl Node {
                 to,
                 wants_pages: true,
                 ..
-            } => self.keeper(*to),
+            } => self.page_holder(*to),
             Body::Append { to, .. }
             | Body::Adopt { to, .. }
             | Body::Seal { to, .. }
             | Body::Pull { to, .. }
             | Body::Pulled { to, .. }
-            | Body::Look { to, .. } => *to,
+            | Body::Poll { to, .. } => *to,
             _ => return None,
         };
-        let asked = Asked {
+        let asked = Addressee {
             place,
             boot: self.boot,
             duty: self.duty(place),
@@ -202,7 +202,7 @@ impl Node {
 
 /// The copy that a message is for.
 #[derive(Clone, Copy)]
-struct Asked {
+struct Addressee {
     place: Place,
     boot: u64,
     duty: PagesDuty,
@@ -211,7 +211,7 @@ struct Asked {
 /// What the copy does with a message: what is to be synced, and the answer.
 fn respond(
     copy: &mut Live,
-    Asked { place, boot, duty }: Asked,
+    Addressee { place, boot, duty }: Addressee,
     body: Body,
     pull_records_max: usize,
     rules: Rules,
@@ -272,8 +272,8 @@ fn respond(
             followers,
             ..
         } if of == boot => (copy.pulled(followers, duty, rules), None),
-        Body::Look { view, .. } => {
-            let told = copy.tell().map(|sealed| Body::Looked {
+        Body::Poll { view, .. } => {
+            let told = copy.tell().map(|sealed| Body::Polled {
                 from: place,
                 view,
                 sealed,

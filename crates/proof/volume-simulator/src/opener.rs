@@ -1,7 +1,7 @@
 //! Drives an `Opening`: sends what it wants again and again, gives up after some time and begins anew.
 
 use quorate_volume::protocol::{
-    GroupSizes, History, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
+    CutHistory, GroupSizes, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
 };
 
 use crate::checks::{acknowledged_is_kept, line_is_kept, log_is_whole};
@@ -66,11 +66,11 @@ impl Opener {
             Err(_) => self.is_refused = true,
         }
         if !self.is_decided {
-            self.look_whether_decided(stage);
+            self.poll_decision(stage);
         }
     }
 
-    fn look_whether_decided(&mut self, stage: &mut Stage) {
+    fn poll_decision(&mut self, stage: &mut Stage) {
         let wanted = self.opening.wanted();
         let decided = wanted.into_iter().find_map(|(_, _, wanted)| match wanted {
             Wanted::Adopt(adopt) => Some(adopt.history),
@@ -116,7 +116,7 @@ impl Opener {
         stage.tell(|| format!("epoch {} writes from {}", self.epoch, writer.last().next()));
         // An older opening may be finished late, when everything that it has to know has been answered already.
         let before = stage.ledger.finished.range(..self.epoch).next_back();
-        let before = before.map_or_else(History::default, |(_, history)| history.clone());
+        let before = before.map_or_else(CutHistory::default, |(_, history)| history.clone());
         let checked = line_is_kept(&before, &history);
         stage.check(checked);
         let after = stage.ledger.finished.range(self.epoch..).next();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_volume::protocol::{
-    GroupIndex, GroupSizes, History, Lsn, Membership, PageId, Sealed, Writer, find,
+    CutHistory, GroupIndex, GroupSizes, Lsn, Membership, PageId, Sealed, Writer, find,
 };
 
 use crate::checks::{Breach, page_is_right};
@@ -11,7 +11,7 @@ use crate::message::{Body, Page, Place, Read};
 use crate::stage::Stage;
 
 #[derive(Debug)]
-struct Look {
+struct ReaderPoll {
     memberships: BTreeMap<GroupIndex, Membership>,
     answers: BTreeMap<GroupIndex, BTreeMap<u32, Sealed>>,
     /// What was acknowledged before: the view has to show it.
@@ -24,9 +24,9 @@ struct Look {
 }
 
 #[derive(Debug)]
-struct View {
+struct ReaderView {
     at: Lsn,
-    history: History,
+    history: CutHistory,
     tails: BTreeMap<GroupIndex, Lsn>,
     of_writer: bool,
     /// Whether what it shows is promised.
@@ -38,8 +38,8 @@ struct View {
 enum Role {
     #[default]
     Idle,
-    Looking(Look),
-    Viewing(View),
+    Looking(ReaderPoll),
+    Viewing(ReaderView),
 }
 
 #[derive(Debug, Default)]
@@ -57,11 +57,11 @@ impl Reader {
                 self.view = number;
                 match writer.filter(|_| stage.chance.percent(60)) {
                     Some(writer) => self.view_of(writer, stage),
-                    None => self.look(stage),
+                    None => self.poll(stage),
                 }
             }
             Role::Idle => {}
-            Role::Looking(look) if stage.now >= look.gives_up => self.role = Role::Idle,
+            Role::Looking(poll) if stage.now >= poll.gives_up => self.role = Role::Idle,
             Role::Looking(_) => {}
             Role::Viewing(view) if stage.now >= view.ends => self.end(stage),
             Role::Viewing(_) => self.ask(stage),
@@ -76,7 +76,7 @@ impl Reader {
     fn view_of(&mut self, writer: &Writer, stage: &mut Stage) {
         let tails = writer.groups().map(|g| (g, writer.complete(g).tail));
         stage.views.insert(self.view, writer.vdl());
-        self.role = Role::Viewing(View {
+        self.role = Role::Viewing(ReaderView {
             at: writer.vdl(),
             history: writer.history().clone(),
             tails: tails.collect(),
@@ -86,11 +86,11 @@ impl Reader {
         });
     }
 
-    fn look(&mut self, stage: &mut Stage) {
+    fn poll(&mut self, stage: &mut Stage) {
         let memberships = stage.catalog.groups.clone();
         ask_all(self.view, &memberships, stage);
         let is_sound = stage.damaged.is_empty();
-        self.role = Role::Looking(Look {
+        self.role = Role::Looking(ReaderPoll {
             memberships,
             answers: BTreeMap::new(),
             acknowledged: stage.ledger.acknowledged_max(),
@@ -123,8 +123,8 @@ impl Reader {
 
     pub(crate) fn handle(&mut self, body: Body, stage: &mut Stage) {
         match body {
-            Body::Looked { from, view, sealed } if view == self.view => {
-                self.looked(from, sealed, stage);
+            Body::Polled { from, view, sealed } if view == self.view => {
+                self.polled(from, sealed, stage);
             }
             Body::ReadPage { read, page } if read.view == self.view => {
                 self.read(&read, page, stage);
@@ -133,14 +133,14 @@ impl Reader {
         }
     }
 
-    fn looked(&mut self, from: Place, sealed: Sealed, stage: &mut Stage) {
-        let Role::Looking(look) = &mut self.role else {
+    fn polled(&mut self, from: Place, sealed: Sealed, stage: &mut Stage) {
+        let Role::Looking(poll) = &mut self.role else {
             return;
         };
-        let group = look.answers.entry(from.group).or_default();
+        let group = poll.answers.entry(from.group).or_default();
         group.insert(from.copy, sealed);
-        let is_quorum = look.memberships.iter().all(|(group, membership)| {
-            let answers = look.answers.get(group);
+        let is_quorum = poll.memberships.iter().all(|(group, membership)| {
+            let answers = poll.answers.get(group);
             let copies = answers.into_iter().flatten().map(|(copy, _)| *copy);
             membership.is_read_quorum(&copies.collect())
         });
@@ -148,32 +148,32 @@ impl Reader {
             return;
         }
         // Copies of a membership that has gone may have missed what was written since.
-        if look.memberships != stage.catalog.groups {
+        if poll.memberships != stage.catalog.groups {
             self.role = Role::Idle;
             return;
         }
         // A group that answered early may lack what another one was told of later. Who is asked once that is known to be
         // complete has it.
-        let told = look.answers.values().flat_map(BTreeMap::values);
+        let told = poll.answers.values().flat_map(BTreeMap::values);
         let known = told.map(|sealed| sealed.complete.vdl).max();
-        if look.known != known && !stage.rules.looks_once {
-            look.known = known;
-            look.answers.clear();
+        if poll.known != known && !stage.rules.polls_once {
+            poll.known = known;
+            poll.answers.clear();
             self.view += 1;
-            ask_all(self.view, &look.memberships, stage);
+            ask_all(self.view, &poll.memberships, stage);
             return;
         }
-        let answers = look.answers.iter();
+        let answers = poll.answers.iter();
         let answers = answers.map(|(group, of)| (*group, of.values().collect()));
         let found = find(&answers.collect());
-        let was_sound = look.damaged == Some(stage.counts.damaged);
-        let acknowledged = look.acknowledged;
+        let was_sound = poll.damaged == Some(stage.counts.damaged);
+        let acknowledged = poll.acknowledged;
         if was_sound && found.vdl < acknowledged {
             let view = found.vdl;
             stage.check(Err(Breach::ViewBehind { acknowledged, view }));
         }
         stage.counts.found_views += 1;
-        self.role = Role::Viewing(View {
+        self.role = Role::Viewing(ReaderView {
             at: found.vdl,
             history: found.history,
             tails: found.tails,
@@ -191,7 +191,8 @@ impl Reader {
             Page::Value(_) if !view.is_sure => {}
             Page::Value(value) => {
                 stage.counts.reads += 1;
-                let (history, at) = (view.history.clone(), view.at);
+                let history = view.history.clone();
+                let at = view.at;
                 let checked = page_is_right(&stage.ledger, read.page, &history, at, &value);
                 stage.check(checked);
             }
@@ -213,7 +214,7 @@ fn ask_all(view: u64, memberships: &BTreeMap<GroupIndex, Membership>, stage: &mu
                 group: *group,
                 copy,
             };
-            stage.send(to, Body::Look { to, view });
+            stage.send(to, Body::ReaderPoll { to, view });
         }
     }
 }

@@ -22,7 +22,7 @@ pub struct Rules {
     /// A writer that is not the last one any more uses groups that were added since.
     pub uses_groups_of_others: bool,
     /// A view is made of answers that were given while a writer went on, without asking again.
-    pub looks_once: bool,
+    pub polls_once: bool,
     /// A node shows a view what a recovery has cut off.
     pub shows_overruled: bool,
     /// Two copies of a group may lose synced records at the same time: more than the quorums bear.
@@ -32,5 +32,5 @@ pub struct Rules {
     /// A copy whose keeper has left does not fetch the pages.
     pub stays_without_pages: bool,
     /// Every copy keeps pages, as in format 1. This breaks no promise.
-    pub without_keepers: bool,
+    pub without_page_holders: bool,
 }

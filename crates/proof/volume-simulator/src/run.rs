@@ -141,7 +141,8 @@ impl World {
         }
         for (place, node) in &self.stage.places {
             if let Some(copy) = self.nodes[*node].copies.get(place) {
-                let (segment, state) = (&copy.segment, copy.segment.state());
+                let segment = &copy.segment;
+                let state = copy.segment.state();
                 why += &format!(
                     "\n{place:?} on {node}: SCL {} base {} promised {} history {} membership {} lacks {} {:?}",
                     segment.scl(),

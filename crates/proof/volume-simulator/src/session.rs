@@ -86,7 +86,7 @@ impl Session {
 
     pub(crate) fn tick(&mut self, stage: &mut Stage) {
         if stage.is_quiet || stage.chance.percent(60) {
-            self.look_at_memberships(stage);
+            self.poll_memberships(stage);
         }
         let waiting: usize = self.buffer.values().map(VecDeque::len).sum();
         let is_busy = waiting < WAITING_MAX && stage.chance.percent(40);
@@ -105,7 +105,7 @@ impl Session {
         }
     }
 
-    fn look_at_memberships(&mut self, stage: &mut Stage) {
+    fn poll_memberships(&mut self, stage: &mut Stage) {
         let is_last = self.epoch() == stage.catalog.epoch;
         for (group, membership) in stage.catalog.groups.clone() {
             if !self.writer.has_group(group) && (is_last || stage.rules.uses_groups_of_others) {
@@ -240,7 +240,7 @@ impl Session {
                 let of_group = self.refused.iter().filter(|place| place.group == group);
                 self.is_fenced |= of_group.count() > REFUSALS_MAX;
             }
-            Err(Refusal::Membership(_)) => self.look_at_memberships(stage),
+            Err(Refusal::Membership(_)) => self.poll_memberships(stage),
         }
     }
 

@@ -319,7 +319,7 @@ impl World {
         if !self.nodes[node].up {
             return;
         }
-        if !self.stage.rules.without_keepers {
+        if !self.stage.rules.without_page_holders {
             self.nodes[node]
                 .memberships
                 .clone_from(&self.stage.catalog.groups);
@@ -411,10 +411,8 @@ impl World {
         let Some(session) = self.hosts[host].session() else {
             return;
         };
-        let (history, tail) = (
-            session.writer.history().clone(),
-            session.writer.complete(group).tail,
-        );
+        let history = session.writer.history().clone();
+        let tail = session.writer.complete(group).tail;
         let per_group = self.stage.pages_per_group;
         let first = u64::from(group.0) * per_group;
         for place in self.stage.members(group) {

@@ -26,12 +26,12 @@ fn broken() -> Rules {
         settles_unfilled: is("settles_unfilled"),
         reads_above_tail: is("reads_above_tail"),
         uses_groups_of_others: is("uses_groups_of_others"),
-        looks_once: is("looks_once"),
+        polls_once: is("looks_once"),
         shows_overruled: is("shows_overruled"),
         damages_two: is("damages_two"),
         relies_without_history: is("relies_without_history"),
         stays_without_pages: is("stays_without_pages"),
-        without_keepers: is("without_keepers"),
+        without_page_holders: is("without_keepers"),
     }
 }
 
@@ -79,7 +79,8 @@ fn every_promise_is_kept_in_every_seed() {
 #[test]
 fn the_same_seed_is_the_same_run() {
     for seed in [3, 9] {
-        let (one, other) = (run(seed), run(seed));
+        let one = run(seed);
+        let other = run(seed);
         assert_eq!((one.hash, one.counts), (other.hash, other.counts));
     }
 }
@@ -191,8 +192,8 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
 #[test]
 fn a_view_of_answers_of_different_moments_is_caught() {
     let rules = Rules {
-        looks_once: true,
-        without_keepers: true,
+        polls_once: true,
+        without_page_holders: true,
         ..Rules::default()
     };
     for seed in [70_989, 75_589, 92_072] {
@@ -200,7 +201,7 @@ fn a_view_of_answers_of_different_moments_is_caught() {
             matches!(breach, Breach::WrongPage(_))
         });
         let mended = Rules {
-            looks_once: false,
+            polls_once: false,
             ..rules
         };
         assert_eq!(run_seed(seed, mended, false).breaches, []);
@@ -210,8 +211,8 @@ fn a_view_of_answers_of_different_moments_is_caught() {
 /// The worlds in which these were found have views that look once.
 fn run_as_found(seed: u64) -> Ran {
     let rules = Rules {
-        looks_once: true,
-        without_keepers: true,
+        polls_once: true,
+        without_page_holders: true,
         ..Rules::default()
     };
     run_seed(seed, rules, false)

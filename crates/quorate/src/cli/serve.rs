@@ -93,7 +93,7 @@ fn port_range(text: &str) -> Result<(u16, u16), &'static str> {
 
 /// Options of `up`.
 #[derive(Debug, Args)]
-#[command(mut_arg("test", |arg| arg.help("Run in the mode for tests: any key works, and data is temporary unless --data is given")))]
+#[command(mut_arg("test", |arg| arg.help("Run in test mode: any key works, and data is temporary unless --data is given")))]
 pub(crate) struct UpArgs {
     /// Region to run; may be given several times
     #[arg(

@@ -7,14 +7,14 @@ use serde::Serialize;
 
 use quorate_archive::{Archive, ArchiveConfig, ArchiveError, S3Config};
 use quorate_base::{RegionName, UnixMillis};
+use quorate_cipher::Key;
 use quorate_installation::config::Config;
 use quorate_installation::host::load_config;
 use quorate_installation::reach::GatewayRegion;
-use quorate_rds::model::name_told;
+use quorate_rds::model::reported_name;
 use quorate_recovery::{
     CatalogCopy, Listed, fetch_backup, flush, keys_of_copies, read_key, verify_backup,
 };
-use quorate_seal::Key;
 
 use crate::cli::BackupsArgs;
 use crate::table::{print_json, print_table, say};
@@ -181,7 +181,11 @@ fn print_history(view: &HistoryView, is_verified: bool) {
         [
             listed.kind.to_owned(),
             backup.resource.clone(),
-            backup.name.as_deref().map_or("(log)", name_told).to_owned(),
+            backup
+                .name
+                .as_deref()
+                .map_or("(log)", reported_name)
+                .to_owned(),
             backup.earliest.to_string(),
             backup.latest.to_string(),
             damage
@@ -210,7 +214,7 @@ async fn fetch(
     args: &BackupsArgs,
 ) -> anyhow::Result<()> {
     let is_wanted = |Listed { kind, backup, .. }: &Listed| {
-        let name = backup.name.as_deref().map(name_told);
+        let name = backup.name.as_deref().map(reported_name);
         name.is_some_and(|name| {
             backup.id == wanted
                 || format!("/{kind}/{}/{name}", backup.resource).ends_with(&format!("/{wanted}"))
@@ -251,7 +255,7 @@ async fn fetch(
     say(&format!(
         "{} has the backup {}, as of {}.",
         region.name(),
-        name_told(&name),
+        reported_name(&name),
         listed.backup.latest
     ));
     Ok(())

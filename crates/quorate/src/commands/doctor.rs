@@ -11,7 +11,7 @@ use crate::cli::{DoctorArgs, GreetArgs};
 use crate::greeting;
 use crate::table::{print_json, say};
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// Prints all findings. The exit status is 1 if one of them keeps Quorate from working.
 pub(crate) async fn doctor(args: DoctorArgs) -> anyhow::Result<ExitCode> {
@@ -52,14 +52,15 @@ fn show(finding: &Finding) {
 pub(crate) async fn greet(args: GreetArgs) -> anyhow::Result<()> {
     let config = Config::load(args.config.as_deref())?;
     let layout = args.data.layout()?;
-    let (began, patience) = (Instant::now(), Duration::from_secs(args.wait));
+    let began = Instant::now();
+    let patience = Duration::from_secs(args.wait);
     let greeting = loop {
         match layout.running() {
             Some(running) if running.is_alive() && !running.is_starting => {
                 break greeting::of_running(&layout, &config, &running.regions, running.api);
             }
             _ if began.elapsed() >= patience => break greeting::of_stopped(&layout, &config),
-            _ => tokio::time::sleep(LOOK_EVERY).await,
+            _ => tokio::time::sleep(POLL_EVERY).await,
         }
     };
     say(&greeting);

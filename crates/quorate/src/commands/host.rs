@@ -24,7 +24,7 @@ const SERVICE_FOLDER: &str = "/var/lib/quorate-host";
 
 /// Creates or joins a region if it is asked to, and runs this host's part of it.
 pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
-    ensure!(!args.data.test, "only `quorate up` has a mode for tests");
+    ensure!(!args.data.test, "only `quorate up` has a test mode");
     let layout = if args.service {
         Layout::new(Some(SERVICE_FOLDER.into()))?
     } else {

@@ -87,7 +87,8 @@ async fn record(region: &GatewayRegion, operation: &str, id: &str) -> anyhow::Re
 }
 
 async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
-    let (show, regions) = (&args.show, args.show.follow_regions()?);
+    let show = &args.show;
+    let regions = args.show.follow_regions()?;
     let credentials = if args.read_only || !args.service.is_empty() || !args.table.is_empty() {
         let limits = Limits {
             is_read_only: args.read_only,
@@ -101,7 +102,8 @@ async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
                 .await?,
         )
     } else {
-        let (credentials, layout) = (access_keys::generate(), show.data.layout()?);
+        let credentials = access_keys::generate();
+        let layout = show.data.layout()?;
         for region in &regions {
             access_keys::store(
                 &region.remote.catalog(),

@@ -12,7 +12,7 @@ use quorate_installation::host::{Inviter, host_config};
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_installation::region_setup::{load_ca, load_map};
-use quorate_rds::model::name_told;
+use quorate_rds::model::reported_name;
 use quorate_recovery::{Outlook, Restoration, RestoreOptions, flush, lay_out, read_key};
 
 use super::host::{host_command, print_invitations};
@@ -21,7 +21,7 @@ use crate::shutdown;
 use crate::table::{print_table, say};
 use crate::up::Children;
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 const TELL_EVERY: Duration = Duration::from_secs(10);
 /// A resource that has no node after this long gets none.
 const PLACING_MAX: Duration = Duration::from_secs(20);
@@ -30,7 +30,8 @@ const NAMED_MAX: usize = 5;
 
 /// Restores the regions of an archive, or goes on with a restore that was interrupted.
 pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
-    let (layout, config) = (args.data.layout()?, Config::load(args.config.as_deref())?);
+    let layout = args.data.layout()?;
+    let config = Config::load(args.config.as_deref())?;
     let place = place_of(&args, &config, &layout)?;
     if Restoration::unfinished(&layout)?.is_empty() {
         let options = RestoreOptions {
@@ -173,8 +174,10 @@ async fn follow_all(layout: &Layout, restorations: &[Restoration]) -> anyhow::Re
 
 /// Shows the progress until no resource is on its way any more.
 async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result<Vec<Comeback>> {
-    let (catalog, began) = (region.remote.catalog(), Instant::now());
-    let (mut told, mut told_at) = (String::new(), began);
+    let catalog = region.remote.catalog();
+    let began = Instant::now();
+    let mut told = String::new();
+    let mut told_at = began;
     let mut placeable_since = vec![None; resources.len()];
     loop {
         let line = match catalog.read::<AwaitedNodes>(AwaitedNodes::ID).await {
@@ -202,15 +205,13 @@ async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result
                     .zip(is_open)
                     .filter(|(_, is_open)| *is_open);
                 let open: Vec<&str> = open
-                    .map(|(resource, _)| name_told(&resource.fate.id))
+                    .map(|(resource, _)| reported_name(&resource.fate.id))
                     .collect();
                 if open.is_empty() {
                     return Ok(states);
                 }
-                let (all, names) = (
-                    resources.len(),
-                    open[..open.len().min(NAMED_MAX)].join(", "),
-                );
+                let all = resources.len();
+                let names = open[..open.len().min(NAMED_MAX)].join(", ");
                 format!("{} of {all} done; restoring {names}", all - open.len())
             }
         };
@@ -218,7 +219,7 @@ async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result
             say(&format!("{:>5} s  {line}", began.elapsed().as_secs()));
             (told, told_at) = (line, Instant::now());
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
@@ -239,7 +240,7 @@ fn row((Outlook { kind, fate }, state): (&Outlook, Comeback)) -> [String; 5] {
         .map_or_else(|| String::from("-"), |at| at.to_string());
     [
         kind.clone(),
-        name_told(&fate.id).to_owned(),
+        reported_name(&fate.id).to_owned(),
         as_of,
         fate.source.clone(),
         result,

@@ -13,7 +13,7 @@ use crate::cli::ShowArgs;
 use crate::table::{print_json, print_table, say};
 
 #[derive(Serialize)]
-struct Shown {
+struct SentinelsOutput {
     regions: Vec<RegionSentinels>,
 }
 
@@ -50,7 +50,7 @@ pub(crate) async fn show_sentinels(args: ShowArgs) -> anyhow::Result<()> {
         });
     }
     if args.json {
-        return print_json(&Shown { regions });
+        return print_json(&SentinelsOutput { regions });
     }
     for region in &regions {
         show(region);

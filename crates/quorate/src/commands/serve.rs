@@ -111,7 +111,7 @@ fn read_token(path: &Path) -> anyhow::Result<Identity> {
 
 /// Runs a gateway.
 pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
-    ensure!(!args.data.test, "only `quorate up` has a mode for tests");
+    ensure!(!args.data.test, "only `quorate up` has a test mode");
     let options = args.gateway;
     let key = access_keys::chosen(options.key_file.as_deref())?;
     let mut config = options

@@ -15,7 +15,7 @@ use crate::cli::ShowArgs;
 use crate::table::{print_json, print_table, say};
 
 #[derive(Serialize)]
-struct Shown {
+struct StatusOutput {
     regions: Vec<RegionStatus>,
     /// Whether this host's gateway has connections reach databases without a relay; none without a gateway.
     direct_connections: Option<bool>,
@@ -36,7 +36,7 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
     }
     let direct_connections = layout.running().map(|running| running.direct_connections);
     if args.json {
-        return print_json(&Shown {
+        return print_json(&StatusOutput {
             regions,
             direct_connections,
         });

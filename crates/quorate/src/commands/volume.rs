@@ -24,7 +24,7 @@ const RATE_WITHIN: Duration = Duration::from_secs(5);
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Serialize)]
-struct Shown {
+struct VolumeOutput {
     volumes: Vec<RegionVolume>,
 }
 
@@ -53,7 +53,7 @@ async fn list(args: &ShowArgs) -> anyhow::Result<()> {
         }));
     }
     if args.json {
-        return print_json(&Shown { volumes });
+        return print_json(&VolumeOutput { volumes });
     }
     if volumes.is_empty() {
         say("no volumes: each DB cluster has one");
@@ -204,7 +204,8 @@ fn show_group(group: &GroupStatus) {
         group.group, group.membership
     ));
     if let Some(replacement) = &group.replacement {
-        let (out, into) = (&replacement.outgoing, &replacement.incoming);
+        let out = &replacement.outgoing;
+        let into = &replacement.incoming;
         say(&format!(
             "segment {} on {} is being replaced by {} on {}",
             out.copy, out.node, into.copy, into.node

@@ -11,7 +11,7 @@ use quorate_views::status::region_status;
 use crate::cli::WaitArgs;
 use crate::table::say;
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 /// Longer than a lease: a node that has just stopped counts as alive until its lease ends.
 const WHOLE_FOR: Duration = Duration::from_secs(3);
 
@@ -19,7 +19,8 @@ const WHOLE_FOR: Duration = Duration::from_secs(3);
 pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     layout.pick_region(None)?;
-    let (regions, began) = (GatewayRegion::follow_all(&layout)?, Instant::now());
+    let regions = GatewayRegion::follow_all(&layout)?;
+    let began = Instant::now();
     let own: Vec<NodeId> = regions
         .iter()
         .flat_map(|region| layout.nodes(region.name()))
@@ -46,7 +47,7 @@ pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
         } else {
             whole_since = None;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 

@@ -100,7 +100,8 @@ impl Drills {
 /// Shows each line as it comes; the state at the end.
 async fn follow(mut child: Child, run: &mut Run, board: &Board) -> anyhow::Result<&'static str> {
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
-    let (mut errors, mut complaint) = (child.stderr.take().expect("it is piped"), String::new());
+    let mut errors = child.stderr.take().expect("it is piped");
+    let mut complaint = String::new();
     let showing = async {
         while let Some(line) = lines.next_line().await? {
             if run.lines.len() == LINES_MAX {

@@ -17,7 +17,7 @@ use quorate_views::status::region_status;
 
 /// The keys of all parts that are kept fresh here begin with this.
 const LIVE: &str = "live/";
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 /// A catalog that changes all the time is shown at this pace.
 const REST: Duration = Duration::from_millis(20);
 /// A region that is silent for longer than an election is shown as that.
@@ -45,7 +45,7 @@ pub(super) async fn keep_fresh(
     let authorities = regions
         .iter()
         .map(|region| (region.name().as_str(), region.identity.root_pem()));
-    let node_types = quorate_elasticache::catalogue::node_types();
+    let node_types = quorate_elasticache::offerings::node_types();
     board.show(
         &format!("{LIVE}regions"),
         &json!({
@@ -71,7 +71,7 @@ async fn processes(layout: Layout, board: Board) {
     loop {
         let rows = ask_control(&layout, &ZoneAction::States).await;
         board.show(&format!("{LIVE}processes"), &rows.ok());
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
@@ -97,20 +97,21 @@ async fn status(region: GatewayRegion, board: Board) {
         tokio::time::sleep(REST).await;
         tokio::select! {
             Ok(()) = changes.changed() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }
 }
 
 async fn tables(region: GatewayRegion, board: Board) {
-    let (key, surveyor) = (format!("{LIVE}tables/{}", region.name()), region.surveyor());
+    let key = format!("{LIVE}tables/{}", region.name());
+    let surveyor = region.surveyor();
     loop {
         match surveyor.survey().await {
             Ok(tables) => board.show(&key, &tables),
             // The region's status shows that its catalog does not answer.
             Err(error) => tracing::debug!(%error, "the console keeps the tables that it has"),
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
@@ -125,7 +126,7 @@ async fn records(region: GatewayRegion, board: Board) {
                 Err(error) => tracing::warn!(%error, "the console cannot read the {part}"),
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
         if changes.changed().await.is_err() {
             return;
         }

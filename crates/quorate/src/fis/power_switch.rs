@@ -44,7 +44,8 @@ pub(crate) fn follow_outages(
         seen: BTreeMap::new(),
         held: BTreeMap::new(),
     };
-    let (view, zone) = (parts.catalog.view().clone(), parts.own.info.id.zone());
+    let view = parts.catalog.view().clone();
+    let zone = parts.own.info.id.zone();
     follow(switch, view, zone, stop)
 }
 

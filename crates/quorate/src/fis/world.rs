@@ -72,7 +72,7 @@ impl World for RegionWorld {
         }
     }
 
-    fn look<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>> {
+    fn poll<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>> {
         match kind {
             Kind::GlobalTable => Box::pin(sights::of_table(&self.own, &self.served, id)),
             _ => Box::pin(sights::of_engines(&self.own, kind, id)),

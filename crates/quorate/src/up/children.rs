@@ -34,7 +34,7 @@ const RESTART_PAUSE_MAX: Duration = Duration::from_secs(30);
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the engines of all nodes may take to stop in order, and how often they are looked for.
 const ENGINES_TIMEOUT: Duration = Duration::from_secs(45);
-const ENGINES_LOOK_EVERY: Duration = Duration::from_millis(20);
+const ENGINES_POLL_EVERY: Duration = Duration::from_millis(20);
 /// How long a node may take to stop in order.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -318,7 +318,7 @@ impl Children {
         }
         let until = Instant::now() + ENGINES_TIMEOUT;
         while nodes.values_mut().any(runs_engines) && Instant::now() < until {
-            tokio::time::sleep(ENGINES_LOOK_EVERY).await;
+            tokio::time::sleep(ENGINES_POLL_EVERY).await;
         }
         // The guard of a tool such as `initdb` kills it only when its node has gone, and is nobody's child by then.
         let below: Vec<i32> = nodes

@@ -61,7 +61,8 @@ pub(super) enum End {
 impl Site {
     /// Returns when all nodes have ended.
     pub(super) async fn live(&self, stop: &CancellationToken) -> anyhow::Result<End> {
-        let (layout, ends) = (&self.layout, stop.child_token());
+        let layout = &self.layout;
+        let ends = stop.child_token();
         let follow = |region| GatewayRegion::follow(layout, region);
         let control = listen_control(layout)?;
         let children = Children::new(
@@ -139,7 +140,8 @@ impl Site {
         backends: Backends,
         mut running: Running,
     ) -> anyhow::Result<()> {
-        let (layout, switch) = (&self.layout, &self.door.switch);
+        let layout = &self.layout;
+        let switch = &self.door.switch;
         running.is_starting = true;
         layout.save_running(&running)?;
         if self.config.is_for_tests {

@@ -17,7 +17,7 @@ use quorate_installation::processes::{kill_family, runs};
 
 const PROGRAM: &str = "moto_server";
 const TIMEOUT: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 /// Runs its arguments, and kills its process group when standard input ends. So moto ends with `up`, however that ends.
 const TIED_TO_INPUT: &str =
     r#"exec 3<&0; { read -r _ <&3; kill -s KILL 0; } & exec "$@" </dev/null"#;
@@ -76,7 +76,7 @@ impl Moto {
                     std::fs::read_to_string(&self.log)?
                 );
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         Ok(())
     }

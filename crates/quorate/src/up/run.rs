@@ -28,13 +28,15 @@ const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs regions and a gateway until they are to stop.
 pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
-    let (config, stop) = (configure(&args)?, shutdown::of_region(args.passing)?);
+    let config = configure(&args)?;
+    let stop = shutdown::of_region(args.passing)?;
     if args.data.test && args.data.data.is_none() {
         let (layout, _lock) = test_folder::take_temporary()?;
         let ran = run_in(layout.clone(), config, args, stop).await;
         return ran.and(test_folder::remove_temporary(&layout));
     }
-    let (layout, is_passing) = (args.data.layout()?, args.passing);
+    let layout = args.data.layout()?;
+    let is_passing = args.passing;
     make_open_folder(layout.root())?;
     let _lock = layout.take_lock()?;
     check_keys(&layout, &config)?;
@@ -111,7 +113,7 @@ async fn run_in(
             "Data stays until a reset."
         };
         say(&format!(
-            "Mode for tests: anybody who reaches {} may do anything, with any key. {data}",
+            "Test mode: anybody who reaches {} may do anything, with any key. {data}",
             config.api
         ));
     }
@@ -171,7 +173,8 @@ async fn run_in(
 /// Each life has a runtime of its own, so that none of its tasks can reach the nodes of the next one.
 async fn live_with_resets(site: &Arc<Site>, stop: &CancellationToken) -> anyhow::Result<()> {
     loop {
-        let (living, stop) = (site.clone(), stop.clone());
+        let living = site.clone();
+        let stop = stop.clone();
         let life = tokio::task::spawn_blocking(move || {
             let runtime = tokio::runtime::Runtime::new()?;
             let end = runtime.block_on(living.live(&stop));

@@ -6,7 +6,7 @@ use std::time::Instant;
 use anyhow::{Context, ensure};
 use quorate_aurora::mount::{MountNews, MountStep};
 use quorate_postgres::shared_files;
-use quorate_volume::{Layout, View, Volume};
+use quorate_volume::{Layout, Volume, VolumeView};
 use quorate_volume_fs::{FileKind, FileSystem, Follower, Sharing};
 use tokio::task::spawn_blocking;
 
@@ -62,7 +62,8 @@ impl Storage {
             .clone()
             .context("the mount does not follow the volume")?;
         let blocking = |step: BlockingStep| {
-            let (storage, follower) = (self.clone(), follower.clone());
+            let storage = self.clone();
+            let follower = follower.clone();
             spawn_blocking(move || step(&storage, &follower))
         };
         let done = match &step {
@@ -89,9 +90,10 @@ impl Storage {
 
     async fn open_view(&self, follower: Arc<Follower>, layout: Layout) -> anyhow::Result<()> {
         let stamp = spawn_blocking(move || follower.stamp()).await?;
-        let (caller, own) = (self.caller.clone(), self.spec.node.clone());
+        let caller = self.caller.clone();
+        let own = self.spec.node.clone();
         let view =
-            View::open_acknowledged(caller, layout, own, rand::random(), VIEW_WITHIN).await?;
+            VolumeView::open_acknowledged(caller, layout, own, rand::random(), VIEW_WITHIN).await?;
         let view = self.adopt_view(view);
         let files = spawn_blocking(|| FileSystem::open_read_only(view)).await??;
         let mut state = self.state();

@@ -21,7 +21,7 @@ use super::storage::Storage;
 /// Time between two words on how the volume stands.
 const TELL_EVERY: Duration = Duration::from_millis(500);
 /// Time between two looks at the node.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// How long the end of a killed node may take to reach standard input.
 const END_WITHIN: Duration = Duration::from_secs(1);
 
@@ -61,7 +61,7 @@ pub(crate) fn main() -> ExitCode {
 fn end_with_node() {
     let node = nix::unistd::getppid().as_raw();
     while runs(node) {
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_EVERY);
     }
     std::thread::sleep(END_WITHIN);
     std::process::exit(1);

@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use quorate_aurora::mount::{MountMode, MountNews, MountSpec};
 use quorate_region::transport::Caller;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
-use quorate_volume::{Layout, OpenOptions, Pages, PagesError, View, Volume};
+use quorate_volume::{Layout, OpenOptions, Pages, PagesError, Volume, VolumeView};
 use quorate_volume_fs::fuse::{MountOptions, MountUser, Mounted, mount};
 use quorate_volume_fs::{FileSystem, Follower, FsError, Ino, Overlay, SetAttributes, Stamp};
 
@@ -31,7 +31,7 @@ pub(super) struct Storage {
 
 #[derive(Default)]
 pub(super) struct State {
-    views: Vec<Weak<View>>,
+    views: Vec<Weak<VolumeView>>,
     pub(super) overlay: Weak<Overlay>,
     mounted: Option<Mounted>,
     pub(super) follower: Option<Arc<Follower>>,
@@ -57,7 +57,8 @@ impl Storage {
 
     /// Opens and mounts what the description asks for. Returns the LSN that the files are as of.
     pub(super) async fn open(self: &Arc<Self>) -> anyhow::Result<Lsn> {
-        let (storage, layout) = (self.clone(), self.spec.layout.clone());
+        let storage = self.clone();
+        let layout = self.spec.layout.clone();
         match self.spec.mode.clone() {
             MountMode::Writer { epoch, format } => {
                 let volume = self.open_volume(epoch, layout).await?;
@@ -71,14 +72,15 @@ impl Storage {
                 alone,
                 follows,
             } => {
-                let (caller, own) = (self.caller.clone(), self.spec.node.clone());
+                let caller = self.caller.clone();
+                let own = self.spec.node.clone();
                 let view = if alone {
                     tell(&MountNews::Opening(SURVEYED.to_owned()));
-                    View::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
+                    VolumeView::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
                 } else if follows {
                     self.open_recent_view(view).await?
                 } else {
-                    View::open(caller, layout, own, view).await?
+                    VolumeView::open(caller, layout, own, view).await?
                 };
                 let at = view.at();
                 let overlay = Arc::new(Overlay::new(self.adopt_view(view), &overlay)?);
@@ -90,9 +92,11 @@ impl Storage {
 
     /// The agent may just have waited for a checkpoint, of which segments learn with the writer's next heartbeat. An older view
     /// works too, with more log to replay.
-    async fn open_recent_view(&self, id: u64) -> Result<View, PagesError> {
-        let (caller, layout, own) = (&self.caller, &self.spec.layout, &self.spec.node);
-        match View::open_acknowledged(
+    async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PagesError> {
+        let caller = &self.caller;
+        let layout = &self.spec.layout;
+        let own = &self.spec.node;
+        match VolumeView::open_acknowledged(
             caller.clone(),
             layout.clone(),
             own.clone(),
@@ -104,7 +108,7 @@ impl Storage {
             Ok(view) => Ok(view),
             Err(error) => {
                 tracing::info!(%error, "the reader starts on an older view");
-                View::open(caller.clone(), layout.clone(), own.clone(), id).await
+                VolumeView::open(caller.clone(), layout.clone(), own.clone(), id).await
             }
         }
     }
@@ -134,7 +138,7 @@ impl Storage {
         Ok(volume)
     }
 
-    pub(super) fn adopt_view(&self, view: View) -> Arc<View> {
+    pub(super) fn adopt_view(&self, view: VolumeView) -> Arc<VolumeView> {
         let view = Arc::new(view.reading_ahead(self.spec.cache_bytes).released_on_drop());
         let mut state = self.state();
         state.views.retain(|view| view.strong_count() > 0);

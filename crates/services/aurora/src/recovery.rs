@@ -8,7 +8,6 @@ use quorate_control::{
     Archived, CatalogError, Comeback, Draft, Fate, Objects, Record, Recoverable, Stored, View,
     is_object_of, key_of,
 };
-use quorate_rds::catalogue::is_of_other_format;
 use quorate_rds::clusters::backup::bases_of;
 use quorate_rds::clusters::model::{
     Cluster, ClusterBackup, ClusterRestore, ClusterSnapshot, ClusterStatus, ClusterUpgrades,
@@ -16,6 +15,7 @@ use quorate_rds::clusters::model::{
 };
 use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, MemberState, ParametersApplied, SnapshotStatus, Status};
+use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
 use quorate_volume::protocol::WRITE_QUORUM;
 

@@ -65,7 +65,8 @@ pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
     let found = inside.max_by(|a, b| {
         (a.interval().0 * breach.signum()).total_cmp(&(b.interval().0 * breach.signum()))
     })?;
-    let (present, amount) = (i64::from(present), i64::from(found.scaling_adjustment));
+    let present = i64::from(present);
+    let amount = i64::from(found.scaling_adjustment);
     let wanted = match policy.adjustment_type {
         Adjustment::Exact => amount,
         Adjustment::Change => present + amount,
@@ -87,7 +88,8 @@ pub(crate) fn decide_change(
     now: UnixMillis,
     minute_s: u64,
 ) -> Option<(u32, String)> {
-    let (present, last) = (capacity.present, target.activities.front());
+    let present = capacity.present;
+    let last = target.activities.front();
     let bounded = |wanted: u32| wanted.clamp(target.min, target.max).max(capacity.floor);
     if target.has_new_bounds && bounded(present) != present {
         let (which, bound) = if present < target.min {
@@ -111,7 +113,8 @@ pub(crate) fn decide_change(
         .iter()
         .filter(has_say)
         .max_by_key(|(_, wanted)| *wanted)?;
-    let (to, grows) = (bounded(wanted), wanted > present);
+    let to = bounded(wanted);
+    let grows = wanted > present;
     let cooldown_s = match &target.policies[name].rule {
         Rule::Tracking(policy) if grows => policy.scale_out_cooldown,
         Rule::Tracking(policy) => policy.scale_in_cooldown,
@@ -141,10 +144,8 @@ pub(crate) fn decide_status(
     capacity: Capacity,
     now: UnixMillis,
 ) -> Option<Status> {
-    let (is_there, is_settled) = (
-        capacity.present == activity.to,
-        capacity.takes_changes && capacity.is_ready,
-    );
+    let is_there = capacity.present == activity.to;
+    let is_settled = capacity.takes_changes && capacity.is_ready;
     let is_stale = now.millis_since(activity.changed_at) >= TAKE_OVER_MS;
     match activity.status {
         _ if is_there && is_settled => Some(Status::Successful),
@@ -170,7 +171,8 @@ pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Ref
         };
         schedule.plan_after(due_s)?;
         if !target.suspended.contains(&Suspension::Scheduled) {
-            let (min, max) = (schedule.bounds.min_capacity, schedule.bounds.max_capacity);
+            let min = schedule.bounds.min_capacity;
+            let max = schedule.bounds.max_capacity;
             // A bound that crosses the other one takes it along.
             target.max = max.unwrap_or(target.max.max(min.unwrap_or(0)));
             target.min = min.unwrap_or(target.min.min(target.max));

@@ -82,7 +82,8 @@ impl ScalingRegion {
 
     /// AWS uses its service-linked role, whichever role a request names.
     pub(crate) fn role_arn(&self, target: &Target) -> String {
-        let (account, namespace) = (&self.account, target.of.namespace());
+        let account = &self.account;
+        let namespace = target.of.namespace();
         let resource = match namespace {
             "dynamodb" => "DynamoDBTable",
             "rds" => "RDSCluster",

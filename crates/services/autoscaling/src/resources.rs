@@ -196,7 +196,8 @@ impl Resource {
         of: &Scalable,
         activity: &Activity,
     ) -> Result<(), Refused> {
-        let (present, to) = (self.capacity.present, activity.to);
+        let present = self.capacity.present;
+        let to = activity.to;
         match self.parts {
             Parts::Table { mut units } => {
                 units[units_name(of.kind)] = json!(to);
@@ -232,11 +233,9 @@ impl Resource {
                     _ if to > present => ("IncreaseReplicaCount", "NewReplicaCount"),
                     _ => ("DecreaseReplicaCount", "NewReplicaCount"),
                 };
-                let (count, names) = (
-                    to.to_string(),
-                    Vec::from_iter(
-                        (1..=to).map(|n| format!("NodeGroupsToRetain.NodeGroupToRetain.{n}")),
-                    ),
+                let count = to.to_string();
+                let names = Vec::from_iter(
+                    (1..=to).map(|n| format!("NodeGroupsToRetain.NodeGroupToRetain.{n}")),
                 );
                 let mut parameters = vec![
                     ("ReplicationGroupId", of.name()),

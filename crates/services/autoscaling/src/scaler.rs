@@ -18,14 +18,15 @@ use crate::region::ScalingRegion;
 use crate::resources::{Resource, describe};
 use crate::signals::wishes;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 const AT_ONCE_MAX: usize = 8;
 
 /// Scales the targets of one of these regions, until the future is dropped.
 pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
-    let (region, mut minute_s) = (&regions[own], 0);
+    let region = &regions[own];
+    let mut minute_s = 0;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
         let is_new_minute = std::mem::replace(&mut minute_s, region.measured_until_s()) != minute_s;
         let now_s = UnixMillis::now().seconds();
         let is_due = |target: &Target| {
@@ -49,21 +50,21 @@ pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
             }),
             Err(error) => tracing::warn!(%error, "scalable targets cannot be read"),
         }
-        let turns = |targets| look_at_each(&regions, region, targets);
+        let turns = |targets| inspect_each(&regions, region, targets);
         futures_util::stream::iter(by_resource.into_values())
             .for_each_concurrent(AT_ONCE_MAX, turns)
             .await;
     }
 }
 
-async fn look_at_each(
+async fn inspect_each(
     regions: &[ScalingRegion],
     region: &ScalingRegion,
     targets: Vec<Stored<Target>>,
 ) {
     for stored in targets {
         // After a conflict, another gateway has done the work.
-        if let Err(error) = look(regions, region, &stored).await
+        if let Err(error) = poll(regions, region, &stored).await
             && !error.is_conflict()
         {
             tracing::warn!(target = stored.id, %error, "a target was not scaled");
@@ -71,7 +72,7 @@ async fn look_at_each(
     }
 }
 
-async fn look(
+async fn poll(
     regions: &[ScalingRegion],
     region: &ScalingRegion,
     stored: &Stored<Target>,
@@ -113,7 +114,8 @@ async fn advance(
     target: &mut Target,
     resource: &Resource,
 ) -> Result<bool, Refusal> {
-    let (capacity, now) = (resource.capacity, UnixMillis::now());
+    let capacity = resource.capacity;
+    let now = UnixMillis::now();
     if let Some(activity) = target.open_activity() {
         let Some(status) = decide_status(activity, capacity, now) else {
             return Ok(false);

@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
-use quorate_policy::{Circumstances, Need, Principal, Rights};
+use quorate_policy::{Circumstances, Need, Permissions, Principal};
 use quorate_wire::access::{Effect, Operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::Call;
@@ -59,10 +59,10 @@ impl Event {
         request_id: &str,
     ) -> Event {
         let is_data = matches!(operation.effect, Effect::DataRead | Effect::DataChange);
-        let id = format!("{:032x}", rand::random::<u128>());
+
         let body = json!({
             "eventVersion": "1.08",
-            "eventID": format!("{}-{}-4{}-8{}-{}", &id[..8], &id[8..12], &id[13..16], &id[17..20], &id[20..]),
+            "eventID": quorate_base::new_uuid(),
             "eventTime": format!("{:.19}Z", UnixMillis(call.now_s * 1_000).to_iso8601()),
             "eventSource": format!("{service:.64}.amazonaws.com"),
             "eventName": format!("{:.128}", operation.name),
@@ -109,14 +109,14 @@ impl Event {
             &call,
             "",
         )
-        .by("", Some(&Rights::root(account.as_str())))
+        .by("", Some(&Permissions::root(account.as_str())))
     }
 
     /// Names the caller. It has no rights if its signature was not valid.
     #[must_use]
-    pub fn by(mut self, access_key: &str, rights: Option<&Rights>) -> Event {
-        if let Some(rights) = rights {
-            let mut who = match &rights.principal {
+    pub fn by(mut self, access_key: &str, permissions: Option<&Permissions>) -> Event {
+        if let Some(permissions) = permissions {
+            let mut who = match &permissions.principal {
                 Principal::Root => json!({ "type": "Root" }),
                 Principal::User(name) => json!({ "type": "IAMUser", "userName": name }),
                 Principal::Role(arn) => json!({
@@ -124,16 +124,16 @@ impl Event {
                     "sessionContext": { "sessionIssuer": { "type": "Role", "arn": arn, "userName": arn.rsplit('/').next() } },
                 }),
             };
-            who["principalId"] = json!(rights.id);
-            who["arn"] = json!(rights.arn);
-            who["accountId"] = json!(rights.account);
+            who["principalId"] = json!(permissions.id);
+            who["arn"] = json!(permissions.arn);
+            who["accountId"] = json!(permissions.account);
             self.body["userIdentity"] = who;
-            self.body["recipientAccountId"] = json!(rights.account);
+            self.body["recipientAccountId"] = json!(permissions.account);
         } else {
             self.class = Class::Unauthenticated;
         }
         // A client may have swapped its key's id and secret. Ids have 20 characters.
-        let shown = if rights.is_some() || access_key.len() <= 20 {
+        let shown = if permissions.is_some() || access_key.len() <= 20 {
             128
         } else {
             4

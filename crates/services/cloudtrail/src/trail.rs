@@ -116,15 +116,15 @@ impl Trail {
             .records
             .iter()
             .filter(|(_, kept)| kept.class == event.class);
-        let has_room =
+        let has_space =
             of_class.map(|(_, kept)| kept.json.len()).sum::<usize>() < event.class.bytes_max() / 4;
-        if has_room {
+        if has_space {
             queue.push(event);
         } else {
             *queue.dropped.entry(event.class).or_default() += 1;
         }
         region.filled.notify_one();
-        has_room
+        has_space
     }
 
     /// Queues a record. For a change it also waits until two zones have it, within a bound.
@@ -188,7 +188,8 @@ impl RegionTrail {
         if records.is_empty() {
             return Ok(());
         }
-        let (view, now) = (self.catalog.view(), UnixMillis::now());
+        let view = self.catalog.view();
+        let now = UnixMillis::now();
         let mut bytes = BTreeMap::<Class, usize>::new();
         let mut count = |kept: &Kept| *bytes.entry(kept.class).or_default() += kept.json.len();
         records.iter().for_each(|(_, kept)| count(kept));
@@ -231,7 +232,8 @@ mod tests {
             "",
         );
         trail.keep(&change).await;
-        let (flood, region) = (change.clone().by("AKIA", None), &trail.regions[0]);
+        let flood = change.clone().by("AKIA", None);
+        let region = &trail.regions[0];
         let mut dropped = 0;
         for _ in 0..8 {
             dropped += (0..300).filter(|_| !trail.note(&flood)).count();

@@ -11,5 +11,5 @@ mod region;
 
 pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms, subject_of};
 pub use api::{CloudWatchService, complete};
-pub use history::{History, Keeper};
+pub use history::{MetricHistory, MetricReplica};
 pub use region::{Contributions, InsightRules, Notifier, WatchRegion};

@@ -8,7 +8,7 @@ use quorate_base::{AccountId, Boxed, RegionName};
 use quorate_control::Catalog;
 use quorate_wire::frame::Refusal;
 
-use crate::history::History;
+use crate::history::MetricHistory;
 
 /// The parts of one region that the service needs.
 pub struct WatchRegion {
@@ -19,7 +19,7 @@ pub struct WatchRegion {
     /// Its catalog.
     pub catalog: Catalog,
     /// Its metrics.
-    pub history: Arc<History>,
+    pub history: Arc<MetricHistory>,
     /// The way out for its alarms.
     pub notifier: Arc<dyn Notifier>,
     /// Its rules of Contributor Insights.

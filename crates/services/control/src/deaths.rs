@@ -89,7 +89,8 @@ pub async fn watch_deaths(replica: Arc<Replica>, caller: Arc<Caller>, on_end: On
                 for (node, address) in there {
                     let key = (node.clone(), address);
                     watched.entry(key).or_insert_with(|| {
-                        let (replica, caller) = (replica.clone(), caller.clone());
+                        let replica = replica.clone();
+                        let caller = caller.clone();
                         let watch = watch(replica, caller, on_end.clone(), node, address);
                         Watch(tokio::spawn(watch).abort_handle())
                     });

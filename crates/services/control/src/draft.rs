@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_base::Revision;
+use quorate_cipher::Cipher;
 use quorate_consensus::{GroupError, StateMachine, Voter, found_group, replay_group};
-use quorate_seal::Cipher;
 
 use crate::catalog::list_from;
 use crate::error::CatalogError;

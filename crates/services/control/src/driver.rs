@@ -17,7 +17,7 @@ use crate::polling::{Polling, until_tick};
 use crate::view::View;
 
 /// Time between two looks at a member that is as it should be.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Time between two looks while something is under way elsewhere.
 const WAIT_EVERY: Duration = Duration::from_millis(250);
@@ -52,7 +52,7 @@ pub trait Driven: Send + 'static {
     type Error: Display + Send;
 
     /// Looks, and does what is next.
-    fn look(&mut self) -> impl Future<Output = Result<Progress, Self::Error>> + Send;
+    fn poll(&mut self) -> impl Future<Output = Result<Progress, Self::Error>> + Send;
 
     /// The keys of the catalog, as for [`View::watch`], whose changes cannot wait for the next poll. At least one.
     fn inputs(&self) -> Vec<String>;
@@ -79,7 +79,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
         let step = tokio::select! {
             biased;
             () = stop.cancelled() => break,
-            step = member.look() => step,
+            step = member.poll() => step,
         };
         let failed = step.is_err();
         if matches!(step, Ok(Progress::Asleep)) {
@@ -95,7 +95,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
             }
             Ok(Progress::Steady) => {
                 retry = RETRY_MIN;
-                LOOK_EVERY
+                POLL_EVERY
             }
             Ok(Progress::Idle) => {
                 retry = RETRY_MIN;
@@ -221,7 +221,7 @@ mod tests {
     impl Driven for Member {
         type Error = String;
 
-        async fn look(&mut self) -> Result<Progress, String> {
+        async fn poll(&mut self) -> Result<Progress, String> {
             self.note("look");
             let mut answers = self.script.answers.lock().unwrap();
             answers.pop().unwrap_or(Ok(Progress::Steady))
@@ -270,8 +270,8 @@ mod tests {
         let view = Catalog::in_memory().view().clone();
         drive(member, view, Polling::default(), CancellationToken::new()).await;
         let told = script.told.lock().unwrap();
-        let looks = told.iter().filter(|(_, what)| what == "look");
-        let at: Vec<u128> = looks.map(|(at, _)| *at).collect();
+        let polls = told.iter().filter(|(_, what)| what == "look");
+        let at: Vec<u128> = polls.map(|(at, _)| *at).collect();
         assert_eq!(at.len(), 5);
         let pauses: Vec<u128> = at.windows(2).map(|pair| pair[1] - pair[0]).collect();
         assert!((200..210).contains(&pauses[0]), "{pauses:?}");

@@ -92,7 +92,8 @@ mod tests {
         let catalog = Catalog::in_memory();
         let now = UnixMillis(2 * KEPT_MS);
         for at in [now.0 - KEPT_MS - 1, now.0 - KEPT_MS, now.0] {
-            let (id, event) = (event_id(UnixMillis(at)), Rang(UnixMillis(at)));
+            let id = event_id(UnixMillis(at));
+            let event = Rang(UnixMillis(at));
             catalog.commit(Txn::new().put(&id, &event)).await.unwrap();
         }
         let txn = old_events::<Rang>(catalog.view(), now).unwrap().unwrap();

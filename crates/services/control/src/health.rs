@@ -129,7 +129,8 @@ impl HealthCheck {
         let large = &caller.never_muted();
         let mut verdict = Debounce::default();
         let mut flaps = FlapWatch::default();
-        let (mut lasting, mut told) = (None, None);
+        let mut lasting = None;
+        let mut told = None;
         let mut last = vec![PeerProbe::default(); peers.len()];
         let first = tokio::time::Instant::now() + until_tick(UnixMillis::now(), self.round);
         let mut rounds = tokio::time::interval_at(first, self.round);

@@ -150,7 +150,8 @@ impl Links {
             ..
         } = &*self.neighbour(to, token)?;
         travel(link.record.delay_ms).await;
-        let (first, mut failed) = (turn.load(Ordering::Relaxed), LinkError::Missing(to.clone()));
+        let first = turn.load(Ordering::Relaxed);
+        let mut failed = LinkError::Missing(to.clone());
         for at in first..first + nodes.len() {
             let node = &nodes[at % nodes.len()];
             match caller

@@ -167,7 +167,7 @@ impl Replica {
         let now = Instant::now();
         let sessions = self
             .with_table(&leadership, |table| {
-                table.look(now);
+                table.poll(now);
                 nodes
                     .iter()
                     .filter_map(|stored| stored.id.parse().ok())
@@ -227,7 +227,7 @@ impl Replica {
         let now = Instant::now();
         let nodes = self.view().table::<NodeRecord>().unwrap_or_default();
         self.with_table(&leadership, |table| {
-            table.look(now);
+            table.poll(now);
             let nodes = nodes.iter().filter_map(|stored| stored.id.parse().ok());
             let state = |node: NodeId| {
                 (

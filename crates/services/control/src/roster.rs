@@ -161,7 +161,9 @@ mod tests {
 
     #[test]
     fn who_may_have_gone_with_a_lost_node_is_not_heard_until_it_renews() {
-        let (a1, a2, b1) = ("us-east-1a-1", "us-east-1a-2", "us-east-1b-1");
+        let a1 = "us-east-1a-1";
+        let a2 = "us-east-1a-2";
+        let b1 = "us-east-1b-1";
         // A session that ran out: who was silent as long is in doubt, wherever it is.
         let out = [
             (a1, Some(2_100), None),

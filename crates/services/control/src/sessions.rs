@@ -25,7 +25,7 @@ const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
 pub struct SessionTable {
     lease: LeaseConfig,
     grace_from: Instant,
-    last_look: Instant,
+    last_poll: Instant,
     renewed: HashMap<NodeId, (Instant, Observations)>,
 }
 
@@ -36,7 +36,7 @@ impl SessionTable {
         SessionTable {
             lease,
             grace_from: now,
-            last_look: now,
+            last_poll: now,
             renewed: HashMap::new(),
         }
     }
@@ -53,11 +53,11 @@ impl SessionTable {
     }
 
     /// Notes that the leader's loop runs; to be called more often than `OWN_PAUSE_MAX`.
-    pub fn look(&mut self, now: Instant) {
-        if now.saturating_duration_since(self.last_look) > OWN_PAUSE_MAX {
+    pub fn poll(&mut self, now: Instant) {
+        if now.saturating_duration_since(self.last_poll) > OWN_PAUSE_MAX {
             self.grace_from = now;
         }
-        self.last_look = now;
+        self.last_poll = now;
     }
 
     /// The session of a registered node. `ended` is when its process was seen to have ended, if it was: that counts until
@@ -185,7 +185,7 @@ mod tests {
         let mut table = table(start);
         table.renew(node(), start, Observations::new());
         let resumed = start + Duration::from_secs(60);
-        table.look(resumed);
+        table.poll(resumed);
         assert!(
             table
                 .session(&node(), resumed + Duration::from_millis(1_100), None)

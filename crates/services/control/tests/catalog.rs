@@ -395,7 +395,8 @@ async fn a_node_that_falls_silent_loses_its_session() {
     });
     lease.observe("engine", Some(b"runs".to_vec()));
     let keeper = lease.clone();
-    let (voters, view) = (world.voters(), remote.catalog().view().clone());
+    let voters = world.voters();
+    let view = remote.catalog().view().clone();
     let renewing = tokio::spawn(async move { keeper.keep(node, voters, caller, view).await });
     lease.watch().wait_for(Option::is_some).await.unwrap();
     assert!(lease.is_held());
@@ -478,7 +479,8 @@ async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
     }
     world.stop_voter(leader).await;
     for running in world.running.iter().flatten() {
-        let (replica, on_end) = (running.replica.clone(), Arc::new(|_: &NodeId| ()));
+        let replica = running.replica.clone();
+        let on_end = Arc::new(|_: &NodeId| ());
         tokio::spawn(quorate_control::watch_deaths(
             replica,
             world.gateway(),

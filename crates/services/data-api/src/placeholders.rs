@@ -20,9 +20,12 @@ pub(crate) struct Statement {
 
 impl Statement {
     pub(crate) fn of(sql: &str, dialect: Dialect) -> Statement {
-        let (mut statement, mut numbers) = (Statement::default(), HashMap::new());
-        let (mut rest, mut before) = (sql, "");
-        let (mut depth, mut writes) = (0, false);
+        let mut statement = Statement::default();
+        let mut numbers = HashMap::new();
+        let mut rest = sql;
+        let mut before = "";
+        let mut depth = 0;
+        let mut writes = false;
         while !rest.is_empty() {
             let (token, after) = rest.split_at(token_length(rest, dialect));
             // A colon right behind a word belongs to a slice of an array, or to a label.
@@ -101,7 +104,8 @@ fn token_length(text: &str, dialect: Dialect) -> usize {
 }
 
 fn quoted_length(text: &str, has_escapes: bool) -> usize {
-    let (bytes, mut at) = (text.as_bytes(), 1);
+    let bytes = text.as_bytes();
+    let mut at = 1;
     while let Some(&byte) = bytes.get(at) {
         if byte == bytes[0] && bytes.get(at + 1) != Some(&byte) {
             return at + 1;
@@ -112,7 +116,8 @@ fn quoted_length(text: &str, has_escapes: bool) -> usize {
 }
 
 fn nested_comment_length(text: &str) -> usize {
-    let (mut depth, mut at) = (1, 2);
+    let mut depth = 1;
+    let mut at = 2;
     while depth > 0 && at < text.len() {
         (depth, at) = match text.as_bytes()[at..] {
             [b'/', b'*', ..] => (depth + 1, at + 2),
@@ -151,7 +156,8 @@ mod tests {
 
     #[test]
     fn rubbish_without_parameters_passes_unchanged() {
-        let (mut chance, letters) = (StdRng::seed_from_u64(1), ":'\"`\\$/*-#\n eé;");
+        let mut chance = StdRng::seed_from_u64(1);
+        let letters = ":'\"`\\$/*-#\n eé;";
         for dialect in [Mysql, Postgres].repeat(5_000) {
             let sql: String = (0..9)
                 .flat_map(|_| letters.chars().choose(&mut chance))

@@ -165,7 +165,8 @@ impl Records {
 
     /// The answer of `ExecuteStatement`.
     pub(crate) fn answer(&self, request: &Request) -> Result<String, Refusal> {
-        let (numbers, updated) = (request.result_set_options, self.updated);
+        let numbers = request.result_set_options;
+        let updated = self.updated;
         let mut members = if self.columns.is_empty() {
             self.update_result()
         } else if request.format_records_as == Some(Format::Json) {

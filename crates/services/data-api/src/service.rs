@@ -190,7 +190,8 @@ async fn run_batch(
     statement: &Statement,
     request: &Request,
 ) -> Result<String, Refusal> {
-    let (session, is_alone) = (&mut held.session, request.transaction_id.is_empty());
+    let session = &mut held.session;
+    let is_alone = request.transaction_id.is_empty();
     if is_alone {
         session.step(Step::Begin).await?;
     }
@@ -232,10 +233,8 @@ impl Service for DataService {
             let Some(operation) = self.operation(call) else {
                 return Ok(Vec::new());
             };
-            let (request, action) = (
-                Request::read(&call.body, !self.directory.is_for_console())?,
-                format!("rds-data:{}", operation.name),
-            );
+            let request = Request::read(&call.body, !self.directory.is_for_console())?;
+            let action = format!("rds-data:{}", operation.name);
             self.directory
                 .needs(call, action, &request.resource_arn, &request.secret_arn)
                 .await

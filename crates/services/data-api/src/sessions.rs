@@ -154,7 +154,8 @@ impl Sessions {
 
     /// The session of the request's transaction. The caller must suspend or forget that transaction.
     pub(crate) fn resume(&self, request: &Request) -> Result<Held, Refusal> {
-        let (id, mut state) = (&request.transaction_id, self.state());
+        let id = &request.transaction_id;
+        let mut state = self.state();
         let found = state
             .transactions
             .get_mut(id)

@@ -9,7 +9,7 @@ use quorate_control::{
 
 use crate::ledger;
 use crate::model::{
-    Backup, BackupKind, BackupMoment, BackupState, FailedRestore, Filling, HomeId, IndexStatus,
+    Backup, BackupKind, BackupPoint, BackupState, FailedRestore, Filling, HomeId, IndexStatus,
     NodeHome, PartitionRecord, PartitionState, Resumed, TableRecord, TableStatus, TableTaps,
 };
 
@@ -282,7 +282,7 @@ fn renew(
             _ => None,
         };
         table.filling = Some(Filling::Restore {
-            from: BackupMoment {
+            from: BackupPoint {
                 region: None,
                 backup: backup.id(),
                 table_name: name.to_owned(),

@@ -144,7 +144,8 @@ impl Surveyor {
             let Ok(node) = stored.id.parse::<NodeId>() else {
                 continue;
             };
-            let (caller, address) = (self.caller.clone(), stored.record.address);
+            let caller = self.caller.clone();
+            let address = stored.record.address;
             under_way.spawn(async move {
                 let call = caller.call(&node, address, CENSUS, &Census, ANSWER_TIMEOUT);
                 let answer: Result<Vec<Counted>, _> = call.await;

@@ -4,11 +4,11 @@
 
 pub mod agent;
 pub mod api;
-pub mod catalogue;
 pub mod controller;
 pub mod decide;
 pub mod events;
 pub mod model;
+pub mod offerings;
 pub mod recovery;
 #[cfg(test)]
 mod simulated;

@@ -218,7 +218,8 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
 }
 
 fn cli(at: SocketAddr, args: &[&str]) -> String {
-    let (ip, port) = (at.ip().to_string(), at.port().to_string());
+    let ip = at.ip().to_string();
+    let port = at.port().to_string();
     let mut command = Command::new("redis-cli");
     command.args(["-h", &ip, "-p", &port]).args(args);
     let output = command.output().unwrap();
@@ -229,7 +230,8 @@ fn cli(at: SocketAddr, args: &[&str]) -> String {
 /// Sets `k`, and says how many replicas have that.
 fn set_and_wait(at: SocketAddr, value: &str) -> String {
     let script = format!("SET k {value}\nWAIT 2 10000\n");
-    let (ip, port) = (at.ip().to_string(), at.port().to_string());
+    let ip = at.ip().to_string();
+    let port = at.port().to_string();
     let mut asked = Command::new("redis-cli")
         .args(["-h", &ip, "-p", &port])
         .stdin(Stdio::piped())

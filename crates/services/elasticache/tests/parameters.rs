@@ -8,11 +8,11 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use quorate_elasticache::catalogue::{
+use quorate_elasticache::model::{Engine, EngineVersion};
+use quorate_elasticache::offerings::{
     Directive, Parameter, ParameterKind, effective_parameters, family_of, find_node_type,
     parameters_of,
 };
-use quorate_elasticache::model::{Engine, EngineVersion};
 use quorate_engines::find_memcached;
 
 const DEADLINE: Duration = Duration::from_secs(20);

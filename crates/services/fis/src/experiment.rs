@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{AccountId, RegionName, UnixMillis, ZoneName};
 use quorate_control::Record;
 
-use crate::catalogue::{self, Deed};
+use crate::offerings::{self, Deed};
 use crate::template::Plan;
 use crate::verdict::Finding;
 use crate::world::{Fault, Hold, Kind};
@@ -128,7 +128,7 @@ impl Experiment {
     /// The lasting fault that an action puts on a resource. It follows from the record alone, so any gateway can undo it.
     pub(crate) fn hold(&self, id: &str, name: &str, resource: &Resolved) -> Option<Hold> {
         let action = &self.plan.actions[name];
-        let fault = match catalogue::offer(&action.action_id)?.deed {
+        let fault = match offerings::offer(&action.action_id)?.deed {
             Deed::InterruptPower => Fault::Power {
                 group: resource.id.clone(),
                 zone: resource.zone.clone()?,

@@ -5,8 +5,8 @@
 
 mod alarms;
 mod api;
-mod catalogue;
 mod experiment;
+mod offerings;
 
 mod region;
 mod run;

@@ -86,7 +86,8 @@ impl Watch {
 
     /// What was seen of the resource `id`. With `must_fail_over`, it fails if its writer stayed.
     pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> Finding {
-        let (from, to) = (&self.before.writer, &self.last.writer);
+        let from = &self.before.writer;
+        let to = &self.last.writer;
         let has_failed_over = from != to && !to.is_empty();
         let mut said = vec![match (has_failed_over, must_fail_over) {
             (true, _) => format!("{id} failed over from {from} to {to}."),
@@ -106,7 +107,8 @@ impl Watch {
         let ended_ms = self.fault_ended_ms.unwrap_or(self.last_ms);
         let back_ms = self.whole_since_ms.filter(|_| self.is_back());
         let recovery_ms = back_ms.map(|at| at.saturating_sub(ended_ms));
-        let (ready, copies) = (self.last.copies_ready, self.last.copies);
+        let ready = self.last.copies_ready;
+        let copies = self.last.copies;
         said.push(match recovery_ms {
             Some(ms) => format!(
                 "It had {ready} of {copies} copies ready {} after the fault.",
@@ -166,10 +168,10 @@ mod tests {
         })
     }
 
-    fn watched(looks: Vec<(u64, Option<Sight>)>) -> Watch {
+    fn watched(polls: Vec<(u64, Option<Sight>)>) -> Watch {
         let mut watch = Watch::new(sight("a", true, 2).unwrap());
         watch.end_fault(0);
-        for (ms, sight) in looks {
+        for (ms, sight) in polls {
             watch.see(ms, sight);
         }
         watch

@@ -82,5 +82,5 @@ pub trait World: Send + Sync {
     fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>>;
 
     /// Looks at a resource; none when it is gone.
-    fn look<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>>;
+    fn poll<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>>;
 }

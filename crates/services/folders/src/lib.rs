@@ -2,8 +2,8 @@
 //!
 //! Must not know what a folder holds, nor any service's records.
 
-mod folder_seal;
+mod encrypted_folder;
 mod refusal;
 
-pub use folder_seal::{FolderSeal, REMEDY, SealError, UNSEALED};
+pub use encrypted_folder::{EncryptedFolder, EncryptionError, REMEDY, UNENCRYPTED};
 pub use refusal::refusal;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_policy::{Kind as PolicyKind, Named, Policy, Principal, Rights};
+use quorate_policy::{Kind as PolicyKind, Named, Permissions, Policy, Principal};
 
 use crate::error::{IamError, Result, require};
 use crate::managed::MANAGED;
@@ -62,7 +62,8 @@ impl Account {
     }
 
     pub(crate) fn insert(&mut self, entity: Entity) -> Result<()> {
-        let (kind, path) = (entity.kind, &entity.path);
+        let kind = entity.kind;
+        let path = &entity.path;
         check_name(
             &entity.name,
             if matches!(kind, Kind::User | Kind::Role) {
@@ -107,7 +108,7 @@ impl Account {
         )
     }
 
-    pub(crate) fn rights_of(&self, entity: &Entity) -> Rights {
+    pub(crate) fn permissions_of(&self, entity: &Entity) -> Permissions {
         let mut policies = Vec::new();
         for holder in self
             .all()
@@ -123,7 +124,7 @@ impl Account {
             );
             policies.extend(holder.attached.iter().map(|arn| self.managed(arn)));
         }
-        Rights {
+        Permissions {
             principal: match entity.kind {
                 Kind::Role => Principal::Role(entity.arn()),
                 _ => Principal::User(entity.name.clone()),

@@ -10,7 +10,7 @@ use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
 use quorate_base::UnixMillis;
-use quorate_policy::Rights;
+use quorate_policy::Permissions;
 
 use crate::account::{Account, named};
 use crate::model::{Entity, generate_id};
@@ -90,7 +90,7 @@ impl Session {
     }
 
     /// The rights of this session of a user or a role, by that entity's present policies.
-    pub(crate) fn rights(&self, account: &Account, entity: &Entity) -> Rights {
+    pub(crate) fn permissions(&self, account: &Account, entity: &Entity) -> Permissions {
         let mut entity = entity.clone();
         entity.tags.retain(|own, _| {
             !self
@@ -99,34 +99,34 @@ impl Session {
                 .any(|given| given.eq_ignore_ascii_case(own))
         });
         entity.tags.extend(self.tags.clone());
-        let mut rights = account.rights_of(&entity);
+        let mut permissions = account.permissions_of(&entity);
         if let Some(name) = &self.name {
-            rights.arn = format!(
+            permissions.arn = format!(
                 "arn:aws:sts::{}:assumed-role/{}/{name}",
                 entity.account, entity.name
             );
-            rights.id = format!("{}:{name}", entity.id);
+            permissions.id = format!("{}:{name}", entity.id);
         }
-        rights.session.extend(
+        permissions.session.extend(
             self.policy
                 .iter()
                 .map(|document| named("given to AssumeRole".into(), document)),
         );
-        rights
+        permissions
             .session
             .extend(self.arns.iter().map(|arn| account.managed(arn)));
-        rights
+        permissions
             .keys
             .push(("aws:TokenIssueTime".into(), self.from.to_iso8601()));
-        rights
+        permissions
             .keys
             .push(("aws:MultiFactorAuthPresent".into(), "false".into()));
-        rights.keys.extend(
+        permissions.keys.extend(
             self.source
                 .clone()
                 .map(|source| ("aws:SourceIdentity".into(), source)),
         );
-        rights
+        permissions
     }
 }
 

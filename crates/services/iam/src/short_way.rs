@@ -73,10 +73,8 @@ impl Limits {
                 is_name,
                 "a table's name has 3 to 255 letters, digits and `_.-`",
             )?;
-            let (arn, mut actions) = (
-                format!("arn:aws:dynamodb:*:{account}:table/{table}"),
-                reads("dynamodb:"),
-            );
+            let arn = format!("arn:aws:dynamodb:*:{account}:table/{table}");
+            let mut actions = reads("dynamodb:");
             actions.extend(ITEM_WRITES.split(' ').filter(|_| !self.is_read_only));
             statements.push(allow(&actions, &[&arn, &format!("{arn}/*")]));
         }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
+use quorate_cipher::Cipher;
 use quorate_rds::monitored::Monitored;
 use quorate_region::NodeInfo;
 use quorate_region::transport::{Caller, Router};
-use quorate_seal::Cipher;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::RwLock;
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use crate::load::{Load, Span};
 
@@ -86,7 +86,7 @@ impl Store {
         let packed =
             zstd::bulk::compress(&postcard::to_stdvec(load).map_err(io::Error::other)?, 1)?;
         let mut file = tempfile::NamedTempFile::new_in(&folder)?;
-        file.write_all(&self.cipher.seal(CONTEXT, &packed))?;
+        file.write_all(&self.cipher.encrypt(CONTEXT, &packed))?;
         let path = folder.join(format!("{}-{}{ENDING}", at_s / HOUR_S, load.digest()));
         file.persist(&path)?;
         Ok(Some(path))
@@ -95,7 +95,7 @@ impl Store {
     fn load(&self, files: &[(PathBuf, u64)]) -> io::Result<Load> {
         let mut all = Load::default();
         for (path, _) in files {
-            match self.cipher.open(CONTEXT, &fs::read(path)?) {
+            match self.cipher.decrypt(CONTEXT, &fs::read(path)?) {
                 Ok(packed) => all.merge(
                     postcard::from_bytes(&zstd::decode_all(&packed[..])?)
                         .map_err(io::Error::other)?,

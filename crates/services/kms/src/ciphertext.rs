@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_seal::Key;
+use quorate_cipher::Key;
 
 use crate::key::Material;
 
@@ -19,11 +19,11 @@ pub(crate) type EncryptionContext = BTreeMap<String, String>;
 pub(crate) struct Ciphertext<'a> {
     pub(crate) key_id: &'a str,
     generation: u32,
-    sealed: &'a [u8],
+    encrypted: &'a [u8],
 }
 
 impl Ciphertext<'_> {
-    pub(crate) fn seal(
+    pub(crate) fn encrypt(
         key_id: &str,
         materials: &[Material],
         context: &EncryptionContext,
@@ -33,18 +33,24 @@ impl Ciphertext<'_> {
             .zip(materials)
             .last()
             .expect("a stored key has material");
-        let sealed = sealing_key(newest, context).seal(plaintext);
-        [MAGIC, key_id.as_bytes(), &generation.to_be_bytes(), &sealed].concat()
+        let encrypted = encryption_key(newest, context).encrypt(plaintext);
+        [
+            MAGIC,
+            key_id.as_bytes(),
+            &generation.to_be_bytes(),
+            &encrypted,
+        ]
+        .concat()
     }
 
     /// None for bytes that Quorate did not make.
     pub(crate) fn parse(blob: &[u8]) -> Option<Ciphertext<'_>> {
         let (key_id, rest) = blob.strip_prefix(MAGIC)?.split_at_checked(KEY_ID_BYTES)?;
-        let (generation, sealed) = rest.split_first_chunk()?;
+        let (generation, encrypted) = rest.split_first_chunk()?;
         Some(Ciphertext {
             key_id: str::from_utf8(key_id).ok()?,
             generation: u32::from_be_bytes(*generation),
-            sealed,
+            encrypted,
         })
     }
 
@@ -55,11 +61,13 @@ impl Ciphertext<'_> {
         context: &EncryptionContext,
     ) -> Option<Vec<u8>> {
         let material = materials.get(self.generation as usize)?;
-        sealing_key(material, context).open(self.sealed).ok()
+        encryption_key(material, context)
+            .decrypt(self.encrypted)
+            .ok()
     }
 }
 
-fn sealing_key(material: &Material, context: &EncryptionContext) -> Key {
+fn encryption_key(material: &Material, context: &EncryptionContext) -> Key {
     let mut purpose = Vec::new();
     for text in context.iter().flat_map(|(name, value)| [name, value]) {
         purpose.extend((text.len() as u64).to_be_bytes());

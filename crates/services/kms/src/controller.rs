@@ -9,7 +9,7 @@ use crate::key::{KeyState, KmsKey, Material, Rotation};
 use crate::lock::write_key;
 use crate::names::Alias;
 
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const POLL_EVERY: Duration = Duration::from_secs(60);
 
 /// Decides about keys.
 pub struct KeyController;
@@ -30,7 +30,7 @@ impl Controller for KeyController {
     }
 
     fn rest(&self) -> Duration {
-        LOOK_EVERY
+        POLL_EVERY
     }
 }
 

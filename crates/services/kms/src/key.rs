@@ -44,7 +44,7 @@ pub(crate) enum KeyState {
 /// One generation of a key's secret.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Material {
-    pub(crate) secret: quorate_seal::Key,
+    pub(crate) secret: quorate_cipher::Key,
     pub(crate) created_at: UnixMillis,
     pub(crate) is_on_demand: bool,
 }
@@ -52,7 +52,7 @@ pub(crate) struct Material {
 impl Material {
     pub(crate) fn random(created_at: UnixMillis) -> Material {
         Material {
-            secret: quorate_seal::Key::random(),
+            secret: quorate_cipher::Key::random(),
             created_at,
             is_on_demand: false,
         }

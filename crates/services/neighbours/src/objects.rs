@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use quorate_archive::{Archive, ArchiveError, ObjectInfo, ObjectName};
+use quorate_cipher::ScratchFile;
 use quorate_control::Links;
 use quorate_region::transport::Router;
-use quorate_seal::ScratchFile;
 
 use crate::Shares;
 use crate::neighbour::{Neighbour, NeighbourError};
@@ -38,7 +38,8 @@ pub fn offer_objects(
     catalog: Catalog,
 ) {
     links.offer(router, PART, move |from, (name, at): (ObjectName, u64)| {
-        let (archive, catalog) = (archive.clone(), catalog.clone());
+        let archive = archive.clone();
+        let catalog = catalog.clone();
         async move {
             match Shares::of(&catalog, &from).admit(name.as_str()).await {
                 Ok(true) => {}
@@ -76,8 +77,9 @@ impl Neighbour {
         let mut rest = stream::iter(starts)
             .map(|at| self.part(name, at))
             .buffered(PARTS_IN_FLIGHT);
-        let (mut file, mut sum, mut next) =
-            (ScratchFile::new_in(folder)?, Sha256::new(), Some(first));
+        let mut file = ScratchFile::new_in(folder)?;
+        let mut sum = Sha256::new();
+        let mut next = Some(first);
         while let Some(part) = next {
             sum.update(&part);
             file = tokio::task::spawn_blocking(move || file.write_all(&part).map(|()| file))

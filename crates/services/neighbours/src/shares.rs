@@ -64,7 +64,8 @@ impl<'a> Shares<'a> {
         backup: &str,
         folders: impl Future<Output = Result<BTreeSet<String>, CatalogError>>,
     ) -> Result<(), CatalogError> {
-        let (id, view) = (format!("{}/{backup}", self.region), self.catalog.view());
+        let id = format!("{}/{backup}", self.region);
+        let view = self.catalog.view();
         if let Some(known) = view.read(&id)? {
             return self.renew(known).await;
         }

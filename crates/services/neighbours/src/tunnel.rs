@@ -100,7 +100,8 @@ pub fn offer_tunnels<T, Fut>(
     Fut: Future<Output = io::Result<()>> + Send + 'static,
 {
     let opened = Ends::default();
-    let (sent, received) = (opened.clone(), opened.clone());
+    let sent = opened.clone();
+    let received = opened.clone();
     offer(links, router, OPEN, move |from, target| {
         if opened.lock().len() >= TUNNELS_MAX {
             return std::future::ready(Err(format!(

@@ -19,12 +19,11 @@ pub(crate) async fn follow(
     proxy: &dyn Proxy,
     health: &watch::Sender<Option<Health>>,
 ) {
-    let (mut setups, mut secrets) = (host.setup.subscribe(), host.secrets.subscribe());
+    let mut setups = host.setup.subscribe();
+    let mut secrets = host.secrets.subscribe();
     loop {
-        let (setup, known) = (
-            setups.borrow_and_update().clone(),
-            secrets.borrow_and_update().clone(),
-        );
+        let setup = setups.borrow_and_update().clone();
+        let known = secrets.borrow_and_update().clone();
         if let Some((database, server)) =
             setup.database.as_ref().zip(setup.routes[0].targets.first())
             && !known.0.is_empty()
@@ -50,7 +49,8 @@ pub(crate) async fn follow(
 
 /// One user who can log in makes the target available.
 async fn probe(proxy: &dyn Proxy, server: SocketAddr, secrets: &Secrets, database: &str) -> Health {
-    let (mut reason, mut description) = (Some("AUTH_FAILURE"), None);
+    let mut reason = Some("AUTH_FAILURE");
+    let mut description = None;
     for (arn, secret) in &secrets.0 {
         match secret {
             Err(why) => description = Some(format!("The secret {arn} cannot be used: {why}")),

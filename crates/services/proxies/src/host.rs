@@ -46,11 +46,9 @@ impl ProxyHost {
     pub(crate) async fn follow_secrets(&self) {
         let mut changes = self.site.catalog.view().watch(&quorate_secrets::tables());
         loop {
-            let (began, proxy, known) = (
-                Instant::now(),
-                self.setup.borrow().proxy.clone(),
-                self.secrets.borrow().clone(),
-            );
+            let began = Instant::now();
+            let proxy = self.setup.borrow().proxy.clone();
+            let known = self.secrets.borrow().clone();
             let secrets = known.reread(&self.site.client, &proxy).await;
             if secrets != known {
                 self.secrets.send_replace(secrets);
@@ -95,8 +93,10 @@ impl Host for ProxyHost {
     }
 
     fn check_token(&self, user: &str, token: &str) -> Result<(), String> {
-        let (setup, site) = (self.setup.borrow(), &self.site);
-        let (region, names) = (&site.client.region, site.services.endpoint_names());
+        let setup = self.setup.borrow();
+        let site = &self.site;
+        let region = &site.client.region;
+        let names = site.services.endpoint_names();
         let mut authorities = Vec::new();
         for (id, endpoint) in setup.proxy.listeners(&setup.name) {
             let own = endpoint_name(region, &id).into_iter().chain([endpoint

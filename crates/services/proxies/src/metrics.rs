@@ -8,15 +8,14 @@ use quorate_proxy::{Proxy, Usage};
 use crate::host::ProxyHost;
 
 pub(crate) async fn record(host: &ProxyHost, proxy: &dyn Proxy) {
-    let (recorder, mut before) = (&host.site.recorder, (0, Duration::ZERO));
+    let recorder = &host.site.recorder;
+    let mut before = (0, Duration::ZERO);
     loop {
         let (period, left) = recorder.period();
         let [writer, readers] = proxy.usage();
         let sum = |figure: fn(&Usage) -> usize| Some((figure(&writer) + figure(&readers)) as f64);
-        let (borrows, waited) = (
-            writer.borrows + readers.borrows,
-            writer.waited + readers.waited,
-        );
+        let borrows = writer.borrows + readers.borrows;
+        let waited = writer.waited + readers.waited;
         let latency = (borrows > before.0)
             .then(|| (waited - before.1).as_micros() as f64 / (borrows - before.0) as f64);
         let figures = [

@@ -99,17 +99,18 @@ impl Proxies {
 
     /// Returns the time until the next poll.
     fn reconcile(&self) -> Result<Duration, CatalogError> {
-        let (mut running, view, now) =
-            (self.running(), self.site.catalog.view(), UnixMillis::now());
-        let (records, gateways) = (view.list::<Proxy>()?, ProxyGateway::alive(view, now)?);
+        let mut running = self.running();
+        let view = self.site.catalog.view();
+        let now = UnixMillis::now();
+        let records = view.list::<Proxy>()?;
+        let gateways = ProxyGateway::alive(view, now)?;
         running.retain(|id, _| records.iter().any(|it| it.record.resource_id == *id));
-        let (mut report, mut unfinished, has_proxies) =
-            (ProxyGateway::default(), Vec::new(), !records.is_empty());
+        let mut report = ProxyGateway::default();
+        let mut unfinished = Vec::new();
+        let has_proxies = !records.is_empty();
         for stored in records {
-            let (id, setup) = (
-                stored.record.resource_id.clone(),
-                Setup::read(view, stored, now)?,
-            );
+            let id = stored.record.resource_id.clone();
+            let setup = Setup::read(view, stored, now)?;
             let own = match running.entry(id.clone()) {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) => match Running::start(self.site.clone(), setup.clone()) {
@@ -158,10 +159,8 @@ impl Proxies {
     async fn send_reports(&self) {
         let mut reports = self.report.subscribe();
         loop {
-            let (report, mut pause) = (
-                reports.borrow_and_update().clone(),
-                Duration::from_millis(ProxyGateway::RENEW_MS),
-            );
+            let report = reports.borrow_and_update().clone();
+            let mut pause = Duration::from_millis(ProxyGateway::RENEW_MS);
             if let Some(report) = report.clone() {
                 let txn = Txn::new().put(
                     &self.site.gateway,

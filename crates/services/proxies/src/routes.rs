@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Endpoint, Stored, View};
 use quorate_proxy::{Config, Route};
-use quorate_rds::catalogue::{Program, program_version};
 use quorate_rds::model::Desired;
+use quorate_rds::offerings::{Program, program_version};
 use quorate_rds::proxies::{Database, Drain, Proxy};
 
 const IDLE_SERVER_TIMEOUT: Duration = Duration::from_secs(300);
@@ -77,7 +77,8 @@ impl Setup {
 
     /// `gateways` divide the connections among them.
     pub(crate) fn config(&self, gateways: usize) -> Config {
-        let (proxy, group) = (&self.proxy, &self.proxy.group);
+        let proxy = &self.proxy;
+        let group = &self.proxy.group;
         let share = |percent: u32| f64::from(percent) / 100.0 / gateways as f64;
         let version = |it: &Database| match (
             Program::of_version(&it.engine_version).title(),

@@ -33,15 +33,11 @@ impl Running {
             EngineFamily::Mysql => Protocol::Mysql,
             EngineFamily::Postgresql => Protocol::Postgres,
         };
-        let (host, stop) = (
-            Arc::new(ProxyHost::new(site, setup)),
-            CancellationToken::new(),
-        );
+        let host = Arc::new(ProxyHost::new(site, setup));
+        let stop = CancellationToken::new();
         let (proxy, (report, health)) = (protocol.proxy(host.clone()), watch::channel(None));
-        let (runtime, stopped) = (
-            Builder::new_current_thread().enable_all().build()?,
-            stop.clone().cancelled_owned(),
-        );
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let stopped = stop.clone().cancelled_owned();
         let running = Running {
             host: host.clone(),
             proxy: proxy.clone(),

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::catalogue::{
+use crate::model::ParameterGroup;
+use crate::offerings::{
     ACCEPTED_PASSWORDS, FORCE_SSL, FormulaError, InstanceClass, LOGICAL_REPLICATION, Program,
-    RESTRICTED_PASSWORDS, Rule, evaluate, find_class, find_default, lends_administrators_rights,
+    RESTRICTED_PASSWORDS, Rule, evaluate, find_class, find_default, lends_admin_privileges,
     parameter_defaults, rule_of,
 };
-use crate::model::ParameterGroup;
 
 /// The beginning of the names of parameters that RDS has and PostgreSQL does not.
 const RDS_PREFIX: &str = "rds.";
@@ -68,7 +68,7 @@ pub(crate) fn effective_for(
             rule_of(program, name),
             None | Some(Rule::Open | Rule::Words(..) | Rule::Also(_))
         );
-        if is_foreign || !is_passed || lends_administrators_rights(name, value) {
+        if is_foreign || !is_passed || lends_admin_privileges(name, value) {
             continue;
         }
         let value = evaluate(value, class).map_err(|why| EffectiveError::Formula {

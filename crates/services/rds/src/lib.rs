@@ -5,7 +5,6 @@
 pub mod agent;
 pub mod api;
 pub mod blue_green;
-pub mod catalogue;
 pub mod clusters;
 pub mod controller;
 pub mod decide;
@@ -15,6 +14,7 @@ pub mod global;
 pub mod logs;
 pub mod model;
 pub mod monitored;
+pub mod offerings;
 pub mod packs;
 pub mod parameters;
 pub mod proxies;

@@ -4,9 +4,9 @@ use quorate_base::NodeId;
 use quorate_control::{CatalogError, Stored, View};
 use quorate_engines::logs::EngineLog;
 
-use crate::catalogue::Program;
 use crate::clusters::model::Cluster;
 use crate::model::{Instance, Recorded, Tag, cluster_named};
+use crate::offerings::Program;
 
 /// A DB instance as users know it.
 #[derive(Debug, Clone, PartialEq)]

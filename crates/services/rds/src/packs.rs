@@ -82,7 +82,8 @@ async fn present_packs(
     manifest: &Manifest,
     now: UnixMillis,
 ) -> Result<BTreeSet<String>, PacksError> {
-    let (mut present, owned) = (BTreeSet::new(), archive.owned().await?);
+    let mut present = BTreeSet::new();
+    let owned = archive.owned().await?;
     for pack in manifest.worth_sharing(now) {
         match archive
             .mark_of(&pack.name.parse()?)
@@ -141,7 +142,8 @@ pub(crate) async fn unpack(
     object: &SnapshotObject,
     folder: &Path,
 ) -> Result<bool, PacksError> {
-    let (manifest, folder) = (read_manifest(archive, object).await?, folder.to_owned());
+    let manifest = read_manifest(archive, object).await?;
+    let folder = folder.to_owned();
     let begun = spawn_blocking(move || Unpacker::begin(manifest, &folder)).await;
     let unpacker = Arc::new(begun.map_err(io::Error::from)??);
     let mut laying = None;
@@ -149,7 +151,8 @@ pub(crate) async fn unpack(
         // The next one is fetched while this one is written.
         let fetched = async { archive.fetch_bytes(&pack.name.parse()?).await }.await;
         finish(laying.take()).await?;
-        let (unpacker, bytes) = (unpacker.clone(), fetched?);
+        let unpacker = unpacker.clone();
+        let bytes = fetched?;
         laying = Some(spawn_blocking(move || unpacker.lay_down(number, &bytes)));
     }
     finish(laying).await?;

@@ -6,9 +6,9 @@ use quorate_engines::SettingsTaken;
 use quorate_postgres::raise_to;
 use sha2::{Digest, Sha256};
 
-use crate::catalogue::Program;
 use crate::effective::{EffectiveError, effective_parameters, force_ssl};
 use crate::model::{Instance, ParameterGroup, ParametersApplied};
+use crate::offerings::Program;
 use crate::withheld::Withheld;
 
 /// The parameters that an engine gets, apart from those that its role dictates.

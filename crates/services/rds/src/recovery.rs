@@ -12,7 +12,6 @@ use quorate_control::{
 };
 
 use crate::blue_green::{Deployment, Stage};
-use crate::catalogue::major_of;
 use crate::clusters::model::Cluster;
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::member_endpoint_id;
@@ -21,8 +20,9 @@ use crate::events::{ResourceOwner, instance_event};
 use crate::model::{
     Desired, EngineInquiry, EngineParameters, Event, EventCategory, Follower, Following, Host,
     Instance, InstanceBackup, MemberState, Order, Restore, Settings, Snapshot, SnapshotObject,
-    SnapshotStatus, Status, Topology, name_told,
+    SnapshotStatus, Status, Topology, reported_name,
 };
+use crate::offerings::major_of;
 use crate::proxies::{Drain, ProxyGateway};
 
 /// Why a chain of log ends at a fork.
@@ -87,7 +87,7 @@ impl Recoverable for Instances {
         let row = |(snapshot, object, at): (&Stored<Snapshot>, _, _)| {
             Archived::snapshot(
                 &snapshot.id,
-                name_told(&snapshot.record.instance),
+                reported_name(&snapshot.record.instance),
                 at,
                 objects_of(object),
                 snapshot.record.settings.storage_encrypted,
@@ -100,7 +100,7 @@ impl Recoverable for Instances {
                 .iter()
                 .max_by_key(|(_, snapshot)| snapshot.created_at)
             {
-                let name = name_told(&newest.instance);
+                let name = reported_name(&newest.instance);
                 rows.extend(archived_log(
                     &log.id,
                     name,
@@ -204,7 +204,8 @@ impl Recoverable for Instances {
         })?;
         let mut instances = catalog.list::<Instance>()?;
         instances.sort_by_key(|stored| stored.record.source.is_some());
-        let (mut fates, mut set_back) = (Vec::new(), Vec::new());
+        let mut fates = Vec::new();
+        let mut set_back = Vec::new();
         for stored in &instances {
             let mut record = stored.record.clone();
             let Some(is_whole) = keep_zone(&mut record.topology, zone, now) else {
@@ -386,7 +387,8 @@ fn latest(
         .iter()
         .filter_map(usable)
         .map(|(snapshot, object, at)| {
-            let (snapshot, object) = (snapshot.id.clone(), object.clone());
+            let snapshot = snapshot.id.clone();
+            let object = object.clone();
             (
                 at,
                 Restore {
@@ -449,7 +451,7 @@ fn renew(
             record.settings.parameter_group = base.settings.parameter_group;
         }
         fate.as_of = as_of;
-        fate.source = format!("snapshot {}", name_told(&restore.snapshot));
+        fate.source = format!("snapshot {}", reported_name(&restore.snapshot));
         fate.objects = objects_of(&restore.object);
         if let Some(log) = &restore.log {
             fate.source += " and its log";

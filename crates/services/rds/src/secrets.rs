@@ -4,10 +4,10 @@ use quorate_control::{CatalogError, Stored, Txn, View};
 use quorate_secrets::{Database, Databases};
 use quorate_wire::tags::Tag;
 
-use crate::catalogue::Program;
 use crate::clusters::model::{Cluster, ClusterStatus};
 use crate::clusters::records;
 use crate::model::{Instance, PasswordVerifier, Status};
+use crate::offerings::Program;
 
 /// RDS's side of managed master passwords.
 pub struct MasterPasswords;

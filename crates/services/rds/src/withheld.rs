@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engines::EngineError;
 
-use crate::catalogue::{ACCEPTED_PASSWORDS, FORCE_SSL};
 use crate::model::ParameterGroup;
+use crate::offerings::{ACCEPTED_PASSWORDS, FORCE_SSL};
 
 /// Parameters that are left out one at a time; after that all of them are.
 const SINGLY_MAX: usize = 32;

@@ -10,10 +10,4 @@ pub use client::{Actor, ApiError, Client, Endpoints, Route};
 pub use jobs::{Jobs, run_jobs};
 pub use protocol::{LAMBDA_ROUTES, encode_segment};
 
-/// A random UUID.
-#[must_use]
-pub fn new_uuid() -> String {
-    uuid::Builder::from_random_bytes(rand::random())
-        .into_uuid()
-        .to_string()
-}
+pub use quorate_base::new_uuid;

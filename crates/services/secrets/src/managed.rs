@@ -59,7 +59,7 @@ impl fmt::Debug for SecretVersion {
 impl SecretVersion {
     pub(crate) fn random() -> SecretVersion {
         SecretVersion {
-            id: uuid(),
+            id: quorate_base::new_uuid(),
             password: letters(LETTERS, PASSWORD_CHARS),
         }
     }
@@ -103,7 +103,11 @@ impl Record for Secret {
 #[must_use]
 pub fn new_id(kind: &str) -> String {
     let alphabet = &LETTERS[..LETTERS.len() - 4];
-    format!("rds!{kind}-{}-{}", uuid(), letters(alphabet, SUFFIX_CHARS))
+    format!(
+        "rds!{kind}-{}-{}",
+        quorate_base::new_uuid(),
+        letters(alphabet, SUFFIX_CHARS)
+    )
 }
 
 /// The ARN of the secret with this id.
@@ -121,22 +125,6 @@ fn letters(alphabet: &[u8], count: usize) -> String {
     let mut random = rand::rng();
     let one = |_| char::from(alphabet[random.random_range(0..alphabet.len())]);
     (0..count).map(one).collect()
-}
-
-/// Version 4.
-fn uuid() -> String {
-    let mut bytes: [u8; 16] = rand::random();
-    bytes[6] = bytes[6] & 0x0f | 0x40;
-    bytes[8] = bytes[8] & 0x3f | 0x80;
-    let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    let parts = [
-        &text[..8],
-        &text[8..12],
-        &text[12..16],
-        &text[16..20],
-        &text[20..],
-    ];
-    parts.join("-")
 }
 
 #[cfg(test)]

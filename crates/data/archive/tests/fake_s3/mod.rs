@@ -102,7 +102,7 @@ impl Drop for FakeS3 {
 
 type Answer = Response<Full<Bytes>>;
 
-struct Asked {
+struct S3Request {
     method: Method,
     key: String,
     query: BTreeMap<String, String>,
@@ -116,7 +116,7 @@ async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answ
     let url = Url::parse(&format!("http://s3{}", head.uri)).unwrap();
     let path = url.path().trim_start_matches('/');
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
-    let asked = Asked {
+    let asked = S3Request {
         method: head.method,
         key: key.to_owned(),
         query: url.query_pairs().into_owned().collect(),
@@ -143,7 +143,7 @@ async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answ
     Ok(state.carry_out(&asked))
 }
 
-impl Asked {
+impl S3Request {
     fn is_signed(&self) -> bool {
         let signature = self.headers.get("authorization");
         signature.is_some_and(|value| {
@@ -158,7 +158,7 @@ impl Asked {
 }
 
 impl State {
-    fn carry_out(&mut self, asked: &Asked) -> Answer {
+    fn carry_out(&mut self, asked: &S3Request) -> Answer {
         let upload = asked.query.get("uploadId");
         match (asked.method.as_str(), upload) {
             ("GET", _) if asked.key.is_empty() => self.list(asked),
@@ -179,7 +179,7 @@ impl State {
         }
     }
 
-    fn put(&mut self, asked: &Asked) -> Answer {
+    fn put(&mut self, asked: &S3Request) -> Answer {
         if asked.header("if-none-match") == Some("*") && self.objects.contains_key(&asked.key) {
             return failure(412, "PreconditionFailed");
         }
@@ -198,7 +198,7 @@ impl State {
         xml("<CopyObjectResult><ETag>\"e\"</ETag></CopyObjectResult>")
     }
 
-    fn get(&self, asked: &Asked) -> Answer {
+    fn get(&self, asked: &S3Request) -> Answer {
         let Some(bytes) = self.objects.get(&asked.key) else {
             return failure(404, "NoSuchKey");
         };
@@ -223,7 +223,7 @@ impl State {
         ))
     }
 
-    fn put_part(&mut self, asked: &Asked, upload: &str) -> Answer {
+    fn put_part(&mut self, asked: &S3Request, upload: &str) -> Answer {
         let Some(parts) = self.uploads.get_mut(upload) else {
             return failure(404, "NoSuchUpload");
         };
@@ -234,7 +234,7 @@ impl State {
         plain(200, Bytes::new())
     }
 
-    fn complete(&mut self, asked: &Asked, upload: &str) -> Answer {
+    fn complete(&mut self, asked: &S3Request, upload: &str) -> Answer {
         let Some(parts) = self.uploads.remove(upload) else {
             return failure(404, "NoSuchUpload");
         };
@@ -245,7 +245,7 @@ impl State {
         xml("<CompleteMultipartUploadResult><ETag>\"e\"</ETag></CompleteMultipartUploadResult>")
     }
 
-    fn list(&self, asked: &Asked) -> Answer {
+    fn list(&self, asked: &S3Request) -> Answer {
         assert_eq!(asked.query["list-type"], "2");
         let prefix = asked.query.get("prefix").map_or("", String::as_str);
         let after = asked

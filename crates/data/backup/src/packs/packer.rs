@@ -86,7 +86,8 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         while let Some(folder) = waiting.pop() {
             for entry in fs::read_dir(top.join(&folder))? {
                 let entry = entry?;
-                let (path, kind) = (folder.join(entry.file_name()), entry.file_type()?);
+                let path = folder.join(entry.file_name());
+                let kind = entry.file_type()?;
                 if kind.is_dir() {
                     self.manifest.folders.push(relative(&path)?);
                     waiting.push(path);
@@ -149,7 +150,8 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     /// # Errors
     /// As [`Packer::add_tree`].
     pub fn add_file(&mut self, path: &Path, mut from: impl Read) -> io::Result<()> {
-        let (mut chunks, mut bytes) = (Vec::new(), Vec::with_capacity(CHUNK_BYTES));
+        let mut chunks = Vec::new();
+        let mut bytes = Vec::with_capacity(CHUNK_BYTES);
         while from
             .by_ref()
             .take(CHUNK_BYTES as u64)

@@ -46,7 +46,8 @@ impl World {
     }
 
     fn take(&mut self, day: u64, pack_bytes: usize, earlier: Option<&Manifest>) -> Manifest {
-        let (data, now) = (self.data(), UnixMillis(day * DAY_MS));
+        let data = self.data();
+        let now = UnixMillis(day * DAY_MS);
         let store = |pack: FullPack| {
             assert_eq!(self.archive.insert(pack.name, pack.bytes), None);
             Ok(())
@@ -73,7 +74,8 @@ impl World {
 
 /// Every file and folder below a folder.
 fn content(top: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let (mut found, mut waiting) = (BTreeMap::new(), vec![top.to_owned()]);
+    let mut found = BTreeMap::new();
+    let mut waiting = vec![top.to_owned()];
     while let Some(folder) = waiting.pop() {
         for path in fs::read_dir(folder)
             .unwrap()
@@ -99,7 +101,8 @@ fn new_packs(manifest: &Manifest, day: u64) -> usize {
 #[test]
 fn a_later_snapshot_stores_what_has_changed_and_both_come_back() {
     let mut world = World::new();
-    let (first, before) = (world.take(1, 1, None), content(&world.data()));
+    let first = world.take(1, 1, None);
+    let before = content(&world.data());
     assert_eq!(first.packs().len(), 4, "equal chunks are stored once");
     assert_eq!(first.data_bytes(), 4 * CHUNK_BYTES as u64 + 8);
     let mut changed = table(3);
@@ -169,7 +172,8 @@ fn damage_is_refused() {
 fn a_snapshot_that_was_stored_in_format_2_comes_back_and_needs_no_preparing() {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/snapshot-2");
     let manifest = Manifest::decode(&fs::read(stored.join("manifest")).unwrap()).unwrap();
-    let (mut world, pack) = (World::new(), "pack-00000000");
+    let mut world = World::new();
+    let pack = "pack-00000000";
     world
         .archive
         .insert(pack.to_owned(), fs::read(stored.join(pack)).unwrap());

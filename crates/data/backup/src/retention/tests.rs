@@ -20,7 +20,7 @@ fn chain(since: u64, until: u64, runs: &[LogRun<u64>], ended: bool) -> LogChain<
         until: ago(until),
         groups: 2,
         runs: runs.to_vec(),
-        ended: ended.then(|| String::from("no room")),
+        ended: ended.then(|| String::from("no space")),
     }
 }
 

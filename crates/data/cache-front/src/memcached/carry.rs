@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 
 use super::Nodes;
 use super::replies::Replies;
-use super::requests::{Asked, Requests};
+use super::requests::{PendingQuery, Requests};
 use crate::meter::Meter;
 
 /// Bytes that one read takes at most.
@@ -51,13 +51,14 @@ pub(crate) async fn carry_metered(
 async fn ask(
     mut client: impl AsyncRead + Unpin,
     mut node: impl AsyncWrite + Unpin,
-    asked: &Mutex<VecDeque<Asked>>,
+    asked: &Mutex<VecDeque<PendingQuery>>,
     count: &AtomicU64,
     meter: Option<&Meter>,
 ) -> io::Result<()> {
     let mut requests = Requests::new(meter.is_some());
     let mut read = vec![0; READ_BYTES];
-    let (mut out, mut new) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut new = Vec::new();
     loop {
         let length = client.read(&mut read).await?;
         if length == 0 {
@@ -87,7 +88,7 @@ async fn ask(
 async fn reply(
     mut node: impl AsyncRead + Unpin,
     mut client: impl AsyncWrite + Unpin,
-    asked: &Mutex<VecDeque<Asked>>,
+    asked: &Mutex<VecDeque<PendingQuery>>,
     nodes: impl Fn() -> Option<Nodes>,
     count: &AtomicU64,
     meter: Option<&Meter>,

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::Nodes;
-use super::requests::{Asked, number, words};
+use super::requests::{PendingQuery, number, words};
 use crate::meter::ECPU_BYTES;
 
 /// The longest line of an answer that has to be known; what is longer passes as it is.
@@ -29,7 +29,7 @@ impl Replies {
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        asked: &mut VecDeque<Asked>,
+        asked: &mut VecDeque<PendingQuery>,
         cluster: Option<&Nodes>,
     ) {
         // The binary protocol's magic of a response, and TLS's handshake.
@@ -75,7 +75,7 @@ impl Replies {
     fn end_of_line(
         &mut self,
         out: &mut Vec<u8>,
-        asked: &mut VecDeque<Asked>,
+        asked: &mut VecDeque<PendingQuery>,
         cluster: Option<&Nodes>,
     ) {
         self.passing = false;
@@ -92,9 +92,9 @@ impl Replies {
             return;
         }
         match asked.pop_front() {
-            Some(Asked::Config) => tell(out, "CONFIG cluster", cluster),
-            Some(Asked::Key) => tell(out, "VALUE AmazonElastiCache:cluster", cluster),
-            Some(Asked::NoOp) | None => out.extend_from_slice(&line),
+            Some(PendingQuery::Config) => tell(out, "CONFIG cluster", cluster),
+            Some(PendingQuery::Key) => tell(out, "VALUE AmazonElastiCache:cluster", cluster),
+            Some(PendingQuery::NoOp) | None => out.extend_from_slice(&line),
         }
     }
 }
@@ -133,8 +133,10 @@ mod tests {
             body.len()
         );
         for piece in [1, 2, 5, input.len()] {
-            let mut asked = VecDeque::from([Asked::Config, Asked::Key, Asked::NoOp]);
-            let (mut replies, mut out) = (Replies::default(), Vec::new());
+            let mut asked =
+                VecDeque::from([PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]);
+            let mut replies = Replies::default();
+            let mut out = Vec::new();
             for bytes in input.chunks(piece) {
                 replies.take(bytes, &mut out, &mut asked, Some(&cluster));
             }
@@ -144,11 +146,12 @@ mod tests {
 
     #[test]
     fn without_a_cluster_there_is_nothing_to_tell() {
-        let (mut replies, mut out) = (Replies::default(), Vec::new());
+        let mut replies = Replies::default();
+        let mut out = Vec::new();
         replies.take(
             b"MN\r\n",
             &mut out,
-            &mut VecDeque::from([Asked::Config]),
+            &mut VecDeque::from([PendingQuery::Config]),
             None,
         );
         assert_eq!(out, b"END\r\n");

@@ -12,7 +12,7 @@ pub(super) const NO_OP: &[u8] = b"mn\r\n";
 
 /// A question whose answer is looked for among the replies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum PendingQuery {
     /// The client's own no-op.
     NoOp,
     /// `config get cluster`
@@ -77,7 +77,12 @@ impl Requests {
     }
 
     /// Takes bytes; puts into `out` what the node is sent, and into `asked` what it will answer with `MN`.
-    pub(super) fn take(&mut self, mut bytes: &[u8], out: &mut Vec<u8>, asked: &mut Vec<Asked>) {
+    pub(super) fn take(
+        &mut self,
+        mut bytes: &[u8],
+        out: &mut Vec<u8>,
+        asked: &mut Vec<PendingQuery>,
+    ) {
         if self.first && !bytes.is_empty() {
             self.first = false;
             // The binary protocol's magic and TLS's handshake.
@@ -124,16 +129,16 @@ impl Requests {
 }
 
 /// Passes a whole line on, or what stands for it.
-fn end_of_line(line: &[u8], out: &mut Vec<u8>, asked: &mut Vec<Asked>) -> State {
+fn end_of_line(line: &[u8], out: &mut Vec<u8>, asked: &mut Vec<PendingQuery>) -> State {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
-        [b"config", b"get", b"cluster"] => Some(Asked::Config),
-        [b"get" | b"gets", b"AmazonElastiCache:cluster"] => Some(Asked::Key),
-        [b"mn", ..] => Some(Asked::NoOp),
+        [b"config", b"get", b"cluster"] => Some(PendingQuery::Config),
+        [b"get" | b"gets", b"AmazonElastiCache:cluster"] => Some(PendingQuery::Key),
+        [b"mn", ..] => Some(PendingQuery::NoOp),
         _ => None,
     };
     match question {
-        Some(Asked::NoOp) | None => out.extend_from_slice(line),
+        Some(PendingQuery::NoOp) | None => out.extend_from_slice(line),
         Some(_) => out.extend_from_slice(NO_OP),
     }
     asked.extend(question);
@@ -170,8 +175,9 @@ pub(super) fn number(word: &[u8]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<Asked>) {
-        let (mut out, mut asked) = (Vec::new(), Vec::new());
+    fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<PendingQuery>) {
+        let mut out = Vec::new();
+        let mut asked = Vec::new();
         let mut requests = Requests::new(false);
         for bytes in input.chunks(piece) {
             requests.take(bytes, &mut out, &mut asked);
@@ -190,7 +196,10 @@ mod tests {
                 String::from_utf8(out).unwrap(),
                 String::from_utf8(expected.to_vec()).unwrap()
             );
-            assert_eq!(asked, [Asked::Config, Asked::Key, Asked::NoOp]);
+            assert_eq!(
+                asked,
+                [PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]
+            );
         }
     }
 

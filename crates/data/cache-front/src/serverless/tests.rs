@@ -29,7 +29,8 @@ fn through<S: Default>(
     take: impl Fn(&mut S, &[u8], &mut Vec<u8>) -> u64,
 ) -> (String, u64) {
     let [whole, cut @ ..] = [input.len(), 1, 3, 7].map(|piece| {
-        let (mut state, mut out) = (S::default(), Vec::new());
+        let mut state = S::default();
+        let mut out = Vec::new();
         let price = input
             .as_bytes()
             .chunks(piece)
@@ -113,7 +114,8 @@ fn nothing_passes_after_a_protocol_error() {
 
 #[test]
 fn a_mark_outlasts_a_push_and_yields_to_a_refusal() {
-    let (mark, push) = (prefix_reply(Answer::Slots), ">2\r\n+message\r\n$1\r\na\r\n");
+    let mark = prefix_reply(Answer::Slots);
+    let push = ">2\r\n+message\r\n$1\r\na\r\n";
     let (out, _) = received(&format!(
         "{mark}{push}-ERR This instance has cluster support disabled\r\n"
     ));

@@ -125,7 +125,8 @@ impl Values {
         if self.take("{")? {
             let fields =
                 self.sequence("}", |from| Ok((from.field_name()?, from.value(levels)?)))?;
-            let (count, fields) = (fields.len(), Item::from_iter(fields));
+            let count = fields.len();
+            let fields = Item::from_iter(fields);
             return (fields.len() == count)
                 .then_some(AttributeValue::M(fields))
                 .ok_or(Fault::Item("A struct has a field twice"));

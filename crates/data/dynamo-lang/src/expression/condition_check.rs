@@ -76,7 +76,8 @@ impl<'a> Checker<'a> {
             Node::Paren(inner) => return Ok(self.operands[*inner].take()),
             Node::Call(name, arguments) => return self.call(*name, arguments),
             Node::Compare(comparator, a, b) => {
-                let (a, b) = (self.operand(*a), self.operand(*b));
+                let a = self.operand(*a);
+                let b = self.operand(*b);
                 self.builder.compare(*comparator, a, b)?;
             }
             Node::Between(a, low, high) => {

@@ -85,7 +85,8 @@ impl KeyCondition {
         hash_names: &[String],
         range_names: &[String],
     ) -> Result<KeyCondition, ValidationError> {
-        let (count, most) = (conditions.len(), hash_names.len() + range_names.len());
+        let count = conditions.len();
+        let most = hash_names.len() + range_names.len();
         if count > most {
             return Err(ValidationError::new(format!(
                 "The number of query conditions ({count}) exceeds the number of key attributes defined in the schema ({most})"

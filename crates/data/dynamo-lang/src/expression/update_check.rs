@@ -289,14 +289,16 @@ impl ValueResolver<'_, '_> {
                 let name = parser.tokens.text_of(*name);
                 check_operand_count(name, arguments.len())?;
                 check_nesting(parser, name, arguments)?;
-                let (first, second) = (self.take(arguments[0]), self.take(arguments[1]));
+                let first = self.take(arguments[0]);
+                let second = self.take(arguments[1]);
                 match name {
                     "if_not_exists" => if_not_exists(first, second),
                     _ => combine("list_append", "L", first, second, ValueStep::ListAppend),
                 }
             }
             Node::Arithmetic(sign, left, right) => {
-                let (left, right) = (self.take(*left), self.take(*right));
+                let left = self.take(*left);
+                let right = self.take(*right);
                 combine(sign.text(), "N", left, right, ValueStep::Arithmetic(*sign))
             }
             Node::Paren(inner) => Ok(self.take(*inner)),

@@ -187,7 +187,8 @@ impl<'de> Visitor<'de> for ValueSeed {
     refuse!(STRUCTURE, text, number, truth, array);
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<AttributeValue, A::Error> {
-        let (mut value, mut more) = (None, false);
+        let mut value = None;
+        let mut more = false;
         while let Some(tag) = map.next_key::<Tag>()? {
             let member = TaggedSeed {
                 tag,

@@ -180,7 +180,8 @@ impl<'a> Cursor<'a> {
         let line_start = line
             .checked_sub(1)
             .map_or(0, |before| self.line_starts[before]);
-        let (line, column) = (line + 1, placed.start - line_start + 1);
+        let line = line + 1;
+        let column = placed.start - line_start + 1;
         ValidationError::new(format!("{what} at {line}:{column}:{}", placed.length))
     }
 }

@@ -173,7 +173,8 @@ pub(crate) fn numbers_are_read() {
         let (Ok(a), Ok(b)) = (one.parse::<Number>(), other.parse::<Number>()) else {
             return;
         };
-        let (x, y) = (a.to_string(), b.to_string());
+        let x = a.to_string();
+        let y = b.to_string();
         assert_eq!(x.parse::<Number>(), Ok(a), "{one}");
         assert_eq!(a.cmp(&b), written_order(&x, &y), "{one} {other}");
         if let Ok(sum) = a.checked_add(&b) {
@@ -220,7 +221,8 @@ fn natural_order(a: &AttributeValue, b: &AttributeValue) -> Option<Ordering> {
 pub(crate) fn keys_are_read() {
     let damaged = proptest::collection::vec(any::<u8>(), 0..40);
     run((key_value(), key_value(), damaged), |(a, b, damaged)| {
-        let (mut x, mut y) = (Vec::new(), Vec::new());
+        let mut x = Vec::new();
+        let mut y = Vec::new();
         encode_into(a, &mut x);
         encode_into(b, &mut y);
         if let Some(order) = natural_order(a, b) {

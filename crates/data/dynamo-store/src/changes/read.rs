@@ -91,13 +91,11 @@ impl Partition {
         limit: usize,
     ) -> Result<Option<ChangePage>, StoreError> {
         self.inner.serving()?;
-        let (mut page, mut bytes) = (
-            ChangePage {
-                changes: Vec::new(),
-                next: range.start,
-            },
-            0,
-        );
+        let mut page = ChangePage {
+            changes: Vec::new(),
+            next: range.start,
+        };
+        let mut bytes = 0;
         while page.next < range.end && page.changes.len() < limit {
             let Some(entry) = self.entry(page.next)? else {
                 return Ok(None);
@@ -122,7 +120,8 @@ impl Partition {
         range: Range<Sequence>,
         at_ms: u64,
     ) -> Result<Sequence, StoreError> {
-        let (mut low, mut high) = (range.start.0, range.end.0);
+        let mut low = range.start.0;
+        let mut high = range.end.0;
         while low < high {
             let middle = low.midpoint(high);
             if self

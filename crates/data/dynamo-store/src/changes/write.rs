@@ -65,10 +65,8 @@ impl Work<'_> {
         if open().next().is_none() || self.changes_nothing(write)? {
             return Ok(());
         }
-        let (wants_old, wants_new) = (
-            open().any(|tap| tap.old_images),
-            open().any(|tap| tap.new_images),
-        );
+        let wants_old = open().any(|tap| tap.old_images);
+        let wants_new = open().any(|tap| tap.new_images);
         let log = &mut self.head.log;
         let stamp_ms = stamp_ms.unwrap_or(log.clock_ms.max(write.version >> 16));
         log.clock_ms = log.clock_ms.max(stamp_ms);
@@ -129,7 +127,8 @@ impl Work<'_> {
         }
         let parents = self.head.log.close_all();
         self.append(None);
-        let (lower, upper) = (self.source(self.inner.id), self.source(right));
+        let lower = self.source(self.inner.id);
+        let upper = self.source(right);
         let log = &mut self.head.log;
         let mut born = ChangeLog {
             shards: Vec::new(),

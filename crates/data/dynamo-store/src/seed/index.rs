@@ -36,7 +36,8 @@ impl Partition {
         let Some(index) = spec.global_index(index) else {
             return Ok(None);
         };
-        let (view, mut page) = (View::global(&spec, index), IndexRows::default());
+        let view = View::global(&spec, index);
+        let mut page = IndexRows::default();
         page.next = self.page_from(row, |_, image| {
             let record = record::decode_record(image)?;
             page.table_bytes += u64::from(record.bytes);

@@ -51,9 +51,9 @@ fn key_of_index(index: u16, key: &[u8]) -> Vec<u8> {
     [&index.to_be_bytes()[..], key].concat()
 }
 
-fn check_room(folder: &Path) -> io::Result<()> {
+fn check_space(folder: &Path) -> io::Result<()> {
     if quorate_journal::free_bytes(folder)? < FREE_BYTES_MIN {
-        let why = "the node's disk has too little room for the table";
+        let why = "the node's disk has too little space for the table";
         return Err(io::Error::new(io::ErrorKind::StorageFull, why));
     }
     Ok(())

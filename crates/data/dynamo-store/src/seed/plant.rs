@@ -9,7 +9,7 @@ use std::time::Instant;
 use crate::error::StoreError;
 use crate::partition::{Described, Head, Inner, Partition, Shared, Status};
 use crate::range_rows;
-use crate::seed::{SeedPart, Totals, check_room};
+use crate::seed::{SeedPart, Totals, check_space};
 use crate::spec::{PartitionId, PartitionSpec};
 use crate::store::Store;
 
@@ -59,7 +59,7 @@ impl Inner {
         };
         let mut files = self.shared.rows.raw().start_ingestion()?;
         let totals = self.take_rows(&described.spec, parts, |key, value| {
-            files.write(key, self.shared.rows.seal(key, value))
+            files.write(key, self.shared.rows.encrypt(key, value))
         });
         if let Err(error @ StoreError::Engine(_)) = totals {
             // The last file may be torn. The database removes files that it has not taken at its next start.
@@ -84,11 +84,13 @@ impl Inner {
         mut write: impl FnMut(&[u8], &[u8]) -> fjall::Result<()>,
     ) -> Result<Totals, StoreError> {
         let bounds = range_rows::bounds(spec, spec.range);
-        let (mut last, mut rows, mut unsynced_bytes) = (Vec::new(), 0, 0);
+        let mut last = Vec::new();
+        let mut rows = 0;
+        let mut unsynced_bytes = 0;
         let mut last_write = self.shared.last_write();
         for part in parts {
             let begun = Instant::now();
-            check_room(self.shared.rows.raw().path())?;
+            check_space(self.shared.rows.raw().path())?;
             for (key, value) in part.rows {
                 let belongs = bounds.iter().any(|(from, to)| (from..to).contains(&&key.0));
                 if !belongs || key.0 <= last {

@@ -5,7 +5,7 @@ use std::collections::binary_heap::{BinaryHeap, PeekMut};
 use std::io::{self, BufRead, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use quorate_seal::{ScratchFile, ScratchReader};
+use quorate_cipher::{ScratchFile, ScratchReader};
 
 const RUN_BYTES: usize = 32 << 20;
 /// The memory that a row takes beside its bytes.
@@ -39,7 +39,7 @@ impl Sorter {
         self.bytes += key.capacity() + value.capacity() + ROW_OVERHEAD;
         self.rows.push((key, value));
         if self.bytes >= RUN_BYTES {
-            super::check_room(&self.folder)?;
+            super::check_space(&self.folder)?;
             self.end_run()?;
         }
         Ok(())
@@ -113,7 +113,8 @@ impl Sorted {
     fn refill(&mut self, run: usize) -> io::Result<()> {
         let from = &mut self.runs[run];
         if !from.fill_buf()?.is_empty() {
-            let (key, value) = (read_part(from)?, read_part(from)?);
+            let key = read_part(from)?;
+            let value = read_part(from)?;
             self.firsts.push(Reverse(First { key, run, value }));
         }
         Ok(())

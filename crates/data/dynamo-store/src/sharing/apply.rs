@@ -141,7 +141,8 @@ impl Work<'_> {
     }
 
     fn stamp(&mut self, write: &WriteEffect, stamp: Stamp, lineage: &Lineage) {
-        let (key, sharing) = (&write.key.0, &mut self.head.sharing);
+        let key = &write.key.0;
+        let sharing = &mut self.head.sharing;
         sharing.clock = sharing.clock.max(stamp.time);
         if write.image.is_none() && sharing.peers.is_empty() {
             return self.remove(self.row(Space::Stamps, key));

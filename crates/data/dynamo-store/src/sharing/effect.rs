@@ -87,7 +87,8 @@ impl Partition {
         latch: &Latch,
     ) -> Result<(Option<ShareEffect>, Vec<ItemKey>), WriteError> {
         let moment = self.moment()?;
-        let (mut writes, mut left) = (Vec::new(), Vec::new());
+        let mut writes = Vec::new();
+        let mut left = Vec::new();
         for version in versions {
             let here = moment.stamp(&version.key)?;
             if !moment

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 
-use quorate_journal::sealed::Snapshot;
+use quorate_journal::encrypted::Snapshot;
 
 use super::span::{KeyPage, Span};
 use super::state::Sharing;
@@ -31,13 +31,13 @@ impl Sharing {
 }
 
 /// A partition's state and rows between two batches.
-pub(super) struct Moment<'a> {
+pub(super) struct PartitionSnapshot<'a> {
     inner: &'a Inner,
     pub(super) state: Arc<State>,
     rows: Snapshot,
 }
 
-impl Moment<'_> {
+impl PartitionSnapshot<'_> {
     fn row(&self, space: Space, key: &ItemKey) -> Vec<u8> {
         layout::row(self.state.spec().table, space, &key.0)
     }
@@ -82,17 +82,16 @@ impl Moment<'_> {
         &self,
         spaces: &[Space],
         span: &Span,
-        look: impl Fn(&Self, ItemKey) -> Result<T, StoreError>,
+        poll: impl Fn(&Self, ItemKey) -> Result<T, StoreError>,
     ) -> Result<KeyPage<T>, ReadError> {
-        let (spec, limit) = (
-            self.state.spec(),
-            self.inner.shared.limits.shared_page_items,
-        );
+        let spec = self.state.spec();
+        let limit = self.inner.shared.limits.shared_page_items;
         let own = span
             .within(spec.range)
             .filter(|own| own.from == span.from)
             .ok_or(ReadError::WrongPartition)?;
-        let (mut keys, mut end) = (BTreeSet::new(), own.to);
+        let mut keys = BTreeSet::new();
+        let mut end = own.to;
         for space in spaces {
             let prefix = layout::space(spec.table, *space);
             let to = end
@@ -120,7 +119,7 @@ impl Moment<'_> {
         Ok(KeyPage {
             found: keys
                 .into_iter()
-                .map(|key| look(self, key))
+                .map(|key| poll(self, key))
                 .collect::<Result<_, _>>()?,
             rest: end.and_then(|end| span.starting_at(end)),
         })
@@ -128,12 +127,12 @@ impl Moment<'_> {
 }
 
 impl Partition {
-    pub(super) fn moment(&self) -> Result<Moment<'_>, StoreError> {
+    pub(super) fn moment(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
         let inner = &*self.inner;
         // Before the lock too: a snapshot that is being read holds it for long.
         inner.serving()?;
         let _one = inner.applying();
-        Ok(Moment {
+        Ok(PartitionSnapshot {
             inner,
             state: inner.serving()?,
             rows: inner.shared.db.snapshot(),
@@ -158,7 +157,8 @@ impl Partition {
     /// When the store failed.
     pub fn queued(&self, from: Sequence, limit: usize) -> Result<Vec<Queued>, StoreError> {
         let moment = self.moment()?;
-        let (mut page, mut bytes) = (Vec::new(), 0);
+        let mut page = Vec::new();
+        let mut bytes = 0;
         let limit = limit.min(self.inner.shared.limits.shared_page_items);
         for at in (from.0..moment.state.head.sharing.next.0).take(limit) {
             match moment.value::<Queued>(layout::queue_row(self.id(), Sequence(at)))? {
@@ -244,7 +244,8 @@ impl Partition {
         if !moment.state.spec().range.contains(key.position()) {
             return Err(ReadError::WrongPartition);
         }
-        let (stored, vote) = (moment.version(key)?, moment.vote(key)?);
+        let stored = moment.version(key)?;
+        let vote = moment.vote(key)?;
         let chosen = stored.lineage.clone();
         Ok(Register {
             promised: vote.promised.max(chosen.ballot),

@@ -75,7 +75,8 @@ fn a_change_stays_until_every_tap_has_released_it() {
 fn a_prepared_transaction_holds_the_settled_moment_back_and_keeps_its_stamp() {
     let home = Home::open();
     let partition = home.base(1);
-    let (ops, txn) = ([set("a", 1)], TxnId(1));
+    let ops = [set("a", 1)];
+    let txn = TxnId(1);
     let prepared = partition
         .prepare(2_000, txn, &ops, &latched(&partition, &ops))
         .unwrap();
@@ -126,8 +127,10 @@ fn shards_and_changes_outlive_a_split_a_snapshot_and_a_start() {
         assert!(child.first > parent.last.unwrap() && child.id > parent.id);
     }
     let seen = |partition: &Partition| (partition.change_log(), changes(partition));
-    let (other, mut snapshot) = (Home::open(), Vec::new());
-    let (copy, mark) = (other.base(1), left.write_snapshot(&mut snapshot).unwrap());
+    let other = Home::open();
+    let mut snapshot = Vec::new();
+    let copy = other.base(1);
+    let mark = left.write_snapshot(&mut snapshot).unwrap();
     copy.read_snapshot(&mut &snapshot[..], &mark).unwrap();
     assert_eq!(seen(&copy), seen(&left));
     other.store.remove(PartitionId(1)).unwrap();

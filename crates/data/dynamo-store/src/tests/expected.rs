@@ -28,8 +28,10 @@ fn counter(partition: &Partition) -> String {
 
 #[test]
 fn a_write_follows_on_what_is_expected_and_gives_the_same_rows() {
-    let (home, plain) = (Home::open(), Home::open());
-    let (partition, other) = (home.base(1), plain.base(1));
+    let home = Home::open();
+    let plain = Home::open();
+    let partition = home.base(1);
+    let other = plain.base(1);
     let ops = [
         put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"a":{"N":"5"},"g":{"S":"x"},"n":{"N":"0"}}"#),
         add(),

@@ -27,7 +27,7 @@ impl Home {
     pub(crate) fn with(limits: Limits) -> Home {
         let folder = TempDir::new().unwrap();
         let store =
-            Store::open_with(folder.path(), &quorate_seal::Cipher::ephemeral(), limits).unwrap();
+            Store::open_with(folder.path(), &quorate_cipher::Cipher::ephemeral(), limits).unwrap();
         Home { store, folder }
     }
 

@@ -29,7 +29,8 @@ fn indexed(sk: u32, g: &str, a: u32) -> WriteOp {
 #[test]
 fn rows_come_move_and_go_with_their_items() {
     let home = Home::open();
-    let (base, index) = (home.base(1), home.index(2));
+    let base = home.base(1);
+    let index = home.index(2);
     write(&base, &indexed(1, "g", 1));
     write(
         &base,
@@ -68,7 +69,8 @@ fn reads_of_the_outbox_begin_behind_its_trims_and_miss_no_later_entry() {
 #[test]
 fn an_index_is_paged_by_both_keys() {
     let home = Home::open();
-    let (base, index) = (home.base(1), home.index(2));
+    let base = home.base(1);
+    let index = home.index(2);
     for sk in 0..5 {
         write(&base, &indexed(sk, "g", 1));
     }
@@ -113,7 +115,8 @@ fn an_index_of_an_old_table_is_filled_in_steps() {
     };
     assert_eq!(apply(&base, &set.encode()), Outcome::Applied);
     write(&base, &indexed(1, "h", 1));
-    let (mut after, mut steps) = (None, 0);
+    let mut after = None;
+    let mut steps = 0;
     loop {
         let fill = Effect::Backfill {
             index: GLOBAL,
@@ -135,7 +138,8 @@ fn an_index_of_an_old_table_is_filled_in_steps() {
 #[test]
 fn what_was_sent_before_a_split_is_fenced_and_what_comes_again_does_no_harm() {
     let home = Home::open();
-    let (base, index) = (home.base(1), home.index(2));
+    let base = home.base(1);
+    let index = home.index(2);
     write(&base, &indexed(1, "g", 1));
     let late = Effect::IndexBatch {
         source: base.source(),

@@ -193,7 +193,8 @@ proptest! {
     #[test]
     fn the_partition_is_what_a_map_is(steps in prop::collection::vec(step(), 1..40)) {
         let home = Home::open();
-        let (base, index) = (home.base(1), home.index(2));
+        let base = home.base(1);
+        let index = home.index(2);
         let mut model = Model::new();
         for (at, step) in steps.into_iter().enumerate() {
             take(&base, &mut model, step);

@@ -64,7 +64,8 @@ fn contents(store: &Store) -> impl PartialEq + use<> {
 #[test]
 fn seeds_make_the_rows_that_writes_would_and_outlast_a_restart() {
     let written = Home::open();
-    let (base, index) = (written.base(1), written.index(2));
+    let base = written.base(1);
+    let index = written.index(2);
     let last = items().map(|item| (base.key(&item).unwrap(), item));
     for item in last
         .collect::<std::collections::BTreeMap<_, _>>()
@@ -72,7 +73,8 @@ fn seeds_make_the_rows_that_writes_would_and_outlast_a_restart() {
     {
         write(&base, &WriteOp::Restore { item });
     }
-    let (source, entries) = (base.source(), base.outbox(0, usize::MAX).unwrap());
+    let source = base.source();
+    let entries = base.outbox(0, usize::MAX).unwrap();
     apply(&index, &Effect::IndexBatch { source, entries }.encode());
 
     let home = Home::open();
@@ -90,22 +92,27 @@ fn seeds_make_the_rows_that_writes_would_and_outlast_a_restart() {
 
 #[test]
 fn rows_that_were_read_under_writes_and_the_outbox_make_the_whole_index() {
-    let (home, seeded) = (Home::open(), Home::open());
-    let (base, fed) = (home.base(1), home.index(2));
+    let home = Home::open();
+    let seeded = Home::open();
+    let base = home.base(1);
+    let fed = home.index(2);
     let feed = |index: &Partition, from| {
-        let (source, entries) = (base.source(), base.outbox(from, usize::MAX).unwrap());
+        let source = base.source();
+        let entries = base.outbox(from, usize::MAX).unwrap();
         apply(index, &Effect::IndexBatch { source, entries }.encode());
     };
     items().for_each(|item| _ = write(&base, &WriteOp::Restore { item }));
     let first_kept = base.outbox_last() + 1;
     let mut rows = UnsortedIndex::new(GLOBAL, seeded.folder.path()).unwrap();
-    let (mut next, mut pages) = (Some(vec![0; 8]), 0);
+    let mut next = Some(vec![0; 8]);
+    let mut pages = 0;
     while let Some(row) = next {
         let mut page = base.index_rows(GLOBAL, &row).unwrap().unwrap();
         (next, pages) = (page.next.take(), pages + 1);
         rows.add(page).unwrap();
         for n in 0..60 {
-            let (pk, sk) = (format!("p{}", n % 37), n % 19);
+            let pk = format!("p{}", n % 37);
+            let sk = n % 19;
             let group = format!(r#"{{":g":{{"S":"moved{pages}"}},":a":{{"N":"{n}"}}}}"#);
             let op = match (n + pages) % 3 {
                 0 => delete(&pk, sk),

@@ -167,7 +167,8 @@ fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_a
     let steps = stream.reads;
     copy(other.folder.path(), &copies.path().join(steps.to_string()));
 
-    let (mut old, mut torn) = (0, 0);
+    let mut old = 0;
+    let mut torn = 0;
     for step in 0..=steps {
         let store = Store::open(&copies.path().join(step.to_string())).unwrap();
         let again = store.partition(PartitionId(1)).unwrap().unwrap();

@@ -30,7 +30,8 @@ fn split(partition: &Partition) -> (SplitPlan, Effect) {
 fn both_sides_have_what_one_had() {
     let home = Home::open();
     let left = filled(&home);
-    let (before, stats) = (all_items(&left), left.stats());
+    let before = all_items(&left);
+    let stats = left.stats();
     let (plan, effect) = split(&left);
     assert!((15..=25).contains(&plan.right_items), "{plan:?}");
     assert_eq!(left.measure_split(plan.at).unwrap(), plan);
@@ -129,7 +130,8 @@ fn both_sides_are_there_after_a_restart() {
     let left = filled(&home);
     let (_, effect) = split(&left);
     apply(&left, &effect.encode());
-    let (left_stats, specs) = (left.stats(), left.spec());
+    let left_stats = left.stats();
+    let specs = left.spec();
     home.store.flush().unwrap();
     let Home { store, folder } = home;
     drop((store, left));

@@ -4,8 +4,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{Means, Sandbox};
-use crate::root::View;
+use super::{Mechanisms, Sandbox};
+use crate::root::MountView;
 
 /// The host's programs and settings. The last three hold data that links below `/usr` and `/etc` lead to.
 pub(super) const SYSTEM: [&str; 10] = [
@@ -29,7 +29,7 @@ const OF_PREFIX: [&str; 8] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Confinement {
     /// The means in force.
-    pub means: Means,
+    pub mechanisms: Mechanisms,
     /// The node's folder, as an absolute path.
     pub node: PathBuf,
     /// Further paths that the host's engines may read.
@@ -50,7 +50,7 @@ impl Confinement {
     pub(crate) fn sandbox(
         &self,
         workdir: &Path,
-        view: &View,
+        view: &MountView,
         sockets: &Path,
     ) -> io::Result<Sandbox> {
         let outside = || io::Error::other(format!("{} is no member's folder", workdir.display()));
@@ -88,7 +88,7 @@ impl Confinement {
             add_around(path, &hidden, &mut programs)?;
         }
         Ok(Sandbox {
-            means: self.means,
+            mechanisms: self.mechanisms,
             signals_outside: view.signals_server,
             own: [home.to_path_buf()]
                 .into_iter()
@@ -171,15 +171,13 @@ mod tests {
         std::os::unix::fs::symlink("quorate", at("share/link")).unwrap();
         std::os::unix::fs::symlink("..", at("share/up")).unwrap();
         let confinement = Confinement {
-            means: Means::default(),
+            mechanisms: Mechanisms::default(),
             node: at("share/quorate/node"),
             readable: Vec::new(),
             hidden: vec![at("share/quorate")],
         };
-        let (home, modules) = (
-            confinement.node.join("members/db-1"),
-            confinement.node.join("modules"),
-        );
+        let home = confinement.node.join("members/db-1");
+        let modules = confinement.node.join("modules");
         let view = Place::default().view(&[&at("bin/postgres")], &[&home, &at("run/1"), &modules]);
         let mut sandbox = confinement
             .sandbox(&home.join("data"), &view, &at("run"))

@@ -44,7 +44,7 @@ pub(super) fn of(sandbox: &Sandbox) -> io::Result<RulesetCreated> {
     // The node works in an engine's folder too. A link would lead it elsewhere, and a pipe would hold it up.
     let write = AccessFs::from_all(NEWEST)
         & !make_bitflags!(AccessFs::{MakeSym | MakeFifo | MakeChar | MakeBlock});
-    let (readable, scratch): (&[&str], &[&str]) = match sandbox.means.mounts {
+    let (readable, scratch): (&[&str], &[&str]) = match sandbox.mechanisms.mounts {
         true => (&["/"], &["/dev/shm", "/tmp"]),
         false => (&["/proc", "/sys"], &["/dev/shm"]),
     };

@@ -9,11 +9,11 @@
 
 mod confinement;
 mod file_rules;
-mod means;
+mod mechanisms;
 pub mod owners;
 mod sandbox;
 mod system_calls;
 
 pub use confinement::Confinement;
-pub use means::Means;
+pub use mechanisms::Mechanisms;
 pub(crate) use sandbox::{DEVICES, Sandbox};

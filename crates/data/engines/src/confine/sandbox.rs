@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use nix::sys::prctl;
 
-use super::{Means, file_rules, system_calls};
+use super::{Mechanisms, file_rules, system_calls};
 
 /// The only devices that an engine opens.
 pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"];
@@ -13,7 +13,7 @@ pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", 
 /// The paths that a command may reach, and the means that keep it to them. Paths that do not exist are left out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Sandbox {
-    pub(crate) means: Means,
+    pub(crate) mechanisms: Mechanisms,
     /// Whether only its account limits which processes it signals.
     pub(crate) signals_outside: bool,
     /// The folders that it may change.
@@ -29,13 +29,13 @@ impl Sandbox {
     pub(crate) fn restriction(
         &self,
     ) -> io::Result<impl FnOnce() -> io::Result<()> + Send + Sync + use<>> {
-        let rules = (self.means.landlock > 0)
+        let rules = (self.mechanisms.landlock > 0)
             .then(|| file_rules::of(self))
             .transpose()?;
         let filters = self
-            .means
+            .mechanisms
             .seccomp
-            .then(|| system_calls::filters(self.means.landlock > 0))
+            .then(|| system_calls::filters(self.mechanisms.landlock > 0))
             .transpose()?;
         Ok(move || {
             prctl::set_no_new_privs()?;

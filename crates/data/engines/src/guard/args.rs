@@ -10,7 +10,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
 use crate::confine::Sandbox;
-use crate::root::{Beside, View};
+use crate::root::{Beside, MountView};
 
 pub(super) const PROBE: &str = "--probe";
 
@@ -28,7 +28,7 @@ pub(super) struct GuardArgs {
     /// The first lease deadline, as a `CLOCK_BOOTTIME` in nanoseconds.
     pub(super) lease_ns: Option<u64>,
     /// The file system that the engine sees; none when it is the host's.
-    pub(super) view: Option<View>,
+    pub(super) view: Option<MountView>,
     /// The bounds of the engine; none if it is not confined.
     pub(super) sandbox: Option<Sandbox>,
     /// Whether the command takes this process's place, and nobody watches it: for one that only prints something.
@@ -56,7 +56,7 @@ impl GuardArgs {
                 "--workdir" => parsed.workdir = Some(PathBuf::from(value)),
                 "--lease" => parsed.lease_ns = Some(number(&value)?),
                 "--root" => {
-                    parsed.view = Some(View {
+                    parsed.view = Some(MountView {
                         root: PathBuf::from(value),
                         shown: Vec::new(),
                         programs: Vec::new(),
@@ -83,7 +83,7 @@ impl GuardArgs {
                 },
                 "--confine" => {
                     let means = serde_json::from_slice(value.as_encoded_bytes());
-                    parsed.sandbox.get_or_insert_default().means =
+                    parsed.sandbox.get_or_insert_default().mechanisms =
                         means.map_err(|e| format!("--confine: {e}"))?;
                 }
                 "--own" => parsed
@@ -142,7 +142,7 @@ impl GuardArgs {
             }
         }
         if let Some(sandbox) = &self.sandbox {
-            let means = serde_json::to_string(&sandbox.means).expect("means are plain data");
+            let means = serde_json::to_string(&sandbox.mechanisms).expect("means are plain data");
             option("--signals", sandbox.signals_outside.then(|| "any".into()));
             option("--confine", Some(means.into()));
             for (name, paths) in [
@@ -187,7 +187,7 @@ mod tests {
             cgroup: None,
             workdir: Some(PathBuf::from("/d")),
             lease_ns: Some(7),
-            view: Some(View {
+            view: Some(MountView {
                 root: PathBuf::from("/srv/trixie"),
                 shown: vec![PathBuf::from("/d"), PathBuf::from("/run/d")],
                 programs: Vec::new(),
@@ -198,7 +198,7 @@ mod tests {
                 }),
             }),
             sandbox: Some(Sandbox {
-                means: crate::Means {
+                means: crate::Mechanisms {
                     landlock: 6,
                     ..Default::default()
                 },

@@ -18,7 +18,7 @@ use super::{EXIT_KILLED, EXIT_LEASE_LAPSED, EXIT_LOCKED, EXIT_NODE_GONE, EXIT_NO
 use crate::account::EngineAccount;
 use crate::clock::Deadline;
 use crate::folder::socket_base;
-use crate::root::View;
+use crate::root::MountView;
 
 /// How a node starts a guard: the program, and the arguments that make it one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl GuardProgram {
     pub(crate) fn run_inside(
         &self,
         account: &EngineAccount,
-        view: View,
+        view: MountView,
         command: Vec<OsString>,
     ) -> process::Command {
         let args = GuardArgs {
@@ -150,7 +150,7 @@ pub struct GuardedCommand<'a> {
     /// Where the output of the command goes.
     pub output: File,
     /// The file system that it sees.
-    pub view: View,
+    pub view: MountView,
 }
 
 impl GuardedCommand<'_> {

@@ -23,7 +23,7 @@ use super::spawn::spawn_engine;
 use super::tree::{self, Ended};
 use super::{EXIT_KILLED, EXIT_LEASE_LAPSED, EXIT_LOCKED, EXIT_NODE_GONE, EXIT_NOT_STARTED};
 use crate::clock::Deadline;
-use crate::confine::Means;
+use crate::confine::Mechanisms;
 use crate::{account, root};
 
 /// How long an engine stays frozen after its lease, before it is killed. A renewal that was only late then costs no recovery.
@@ -39,7 +39,7 @@ const FROZEN_MAX_NS: u64 = 5_000_000_000;
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let mut args = args.into_iter().peekable();
     if args.next_if(|first| first == PROBE).is_some() {
-        return match serde_json::to_writer(io::stdout(), &Means::try_all()) {
+        return match serde_json::to_writer(io::stdout(), &Mechanisms::try_all()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => refuse(&error.to_string()),
         };
@@ -78,7 +78,9 @@ fn run_in_place(args: &GuardArgs) -> io::Error {
 /// Enters the root and the namespaces that the engine is to run in.
 fn take_view(args: &GuardArgs) -> io::Result<()> {
     let sandbox = args.sandbox.as_ref();
-    let means = sandbox.map(|sandbox| sandbox.means).unwrap_or_default();
+    let means = sandbox
+        .map(|sandbox| sandbox.mechanisms)
+        .unwrap_or_default();
     if let Some((uid, gid)) = args.account.filter(|_| means.accounts && !means.mounts) {
         account::register(uid, gid).map_err(io::Error::other)?;
     }
@@ -93,7 +95,8 @@ fn take_view(args: &GuardArgs) -> io::Result<()> {
 
 fn become_account(args: &GuardArgs) -> io::Result<()> {
     if let Some((uid, gid)) = args.account {
-        let (uid, gid) = (Uid::from_raw(uid), Gid::from_raw(gid));
+        let uid = Uid::from_raw(uid);
+        let gid = Gid::from_raw(gid);
         setgroups(&[gid])?;
         setresgid(gid, gid, gid)?;
         setresuid(uid, uid, uid)?;
@@ -211,7 +214,8 @@ impl Guard {
         ];
         let _ = poll(&mut events, PollTimeout::NONE);
         let ready = |event: &PollFd<'_>| event.any().unwrap_or(true);
-        let (pipe, children) = (ready(&events[0]), ready(&events[1]));
+        let pipe = ready(&events[0]);
+        let children = ready(&events[1]);
         if pipe {
             let mut bytes = [0_u8; 1024];
             match nix::unistd::read(stdin.as_fd(), &mut bytes) {

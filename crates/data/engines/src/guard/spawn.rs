@@ -28,7 +28,7 @@ pub(super) fn spawn_engine(args: &GuardArgs, group: Option<OwnedFd>) -> io::Resu
     }
     let sandbox = args.sandbox.as_ref();
     if let Some(home) = sandbox
-        .filter(|sandbox| !sandbox.means.mounts)
+        .filter(|sandbox| !sandbox.mechanisms.mounts)
         .and_then(|sandbox| sandbox.own.first())
     {
         // It has no `/tmp` of its own, and may not use the host's.

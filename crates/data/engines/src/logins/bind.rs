@@ -138,7 +138,8 @@ mod tests {
     fn a_simple_bind_is_read_and_answered() {
         let known = b"0\x14\x02\x01\x01`\x0f\x02\x01\x03\x04\x08uid=jane\x80\x00";
         let name = &b"uid=jane"[..];
-        let (id, password) = (&[1][..], &b""[..]);
+        let id = &[1][..];
+        let password = &b""[..];
         assert_eq!(read(known), Ok(Request::Bind { id, name, password }));
         let long = vec![b'x'; 700];
         let message = bind(&long);

@@ -44,7 +44,7 @@ impl fmt::Debug for LoginQuestion<'_> {
 }
 
 /// Answers questions; a refusal has its reason, which goes to the engine's log.
-pub type Judge = Arc<dyn Fn(LoginQuestion<'_>) -> Result<(), String> + Send + Sync>;
+pub type Authorizer = Arc<dyn Fn(LoginQuestion<'_>) -> Result<(), String> + Send + Sync>;
 
 /// Where the engines of a node ask.
 pub struct LoginDesk {
@@ -78,7 +78,7 @@ impl LoginDesk {
     ///
     /// # Errors
     /// As the system's, when the port cannot be listened to.
-    pub async fn answer(&self, judge: Judge) -> io::Result<()> {
+    pub async fn answer(&self, authorize: Authorizer) -> io::Result<()> {
         let listener = TcpListener::from_std(self.listener.try_clone()?)?;
         let places = Arc::new(Semaphore::new(CLIENTS_MAX));
         loop {
@@ -92,14 +92,16 @@ impl LoginDesk {
                     continue;
                 }
             };
-            let (judge, own, account) = (judge.clone(), self.address, self.account);
+            let authorize = authorize.clone();
+            let own = self.address;
+            let account = self.account;
             tokio::spawn(async move {
                 let user = user_of(from, own);
                 if user
                     .is_some_and(|user| user == account || user == 0 || owners::IDS.contains(&user))
                 {
                     // One that goes before it has its answer does not want it.
-                    let _ = tokio::time::timeout(CLIENT_WAIT, serve(client, &judge)).await;
+                    let _ = tokio::time::timeout(CLIENT_WAIT, serve(client, &authorize)).await;
                 } else {
                     tracing::warn!(
                         ?user,
@@ -112,7 +114,7 @@ impl LoginDesk {
     }
 }
 
-async fn serve(mut client: TcpStream, judge: &Judge) -> io::Result<()> {
+async fn serve(mut client: TcpStream, authorize: &Authorizer) -> io::Result<()> {
     let wrong = |()| io::Error::from(io::ErrorKind::InvalidData);
     let mut received = Vec::new();
     loop {
@@ -129,7 +131,7 @@ async fn serve(mut client: TcpStream, judge: &Judge) -> io::Result<()> {
         let Request::Bind { id, name, password } = read(&received[..bytes]).map_err(wrong)? else {
             return Ok(());
         };
-        let said = match judged(judge, name, password) {
+        let said = match authorized(authorize, name, password) {
             Ok(()) => answer(id, Outcome::Success, ""),
             Err(why) => answer(id, Outcome::InvalidCredentials, &why),
         };
@@ -138,16 +140,17 @@ async fn serve(mut client: TcpStream, judge: &Judge) -> io::Result<()> {
     }
 }
 
-fn judged(judge: &Judge, name: &[u8], password: &[u8]) -> Result<(), String> {
+fn authorized(authorize: &Authorizer, name: &[u8], password: &[u8]) -> Result<(), String> {
     let text =
         |bytes| std::str::from_utf8(bytes).map_err(|_| String::from("It is not valid text."));
-    let (name, token) = (text(name)?, text(password)?);
+    let name = text(name)?;
+    let token = text(password)?;
     // The engine adds the member last, so what a user's name holds cannot be taken for it.
     let asked = name
         .strip_prefix(BEFORE_USER)
         .and_then(|name| name.rsplit_once(BEFORE_MEMBER));
     let (user, member) = asked.ok_or("The request names no user.")?;
-    judge(LoginQuestion {
+    authorize(LoginQuestion {
         member,
         user,
         token,
@@ -189,11 +192,11 @@ mod tests {
         let account = EngineAccount::resolve(None).unwrap();
         let desk = LoginDesk::open(&account).unwrap();
         let port = desk.port();
-        let judge: Judge = Arc::new(|asked| {
+        let authorize: Authorizer = Arc::new(|asked| {
             let known = (asked.member, asked.user, asked.token) == ("db-A", "x,ou=db-B", "yes");
             known.then_some(()).ok_or_else(|| format!("{asked:?}"))
         });
-        let answering = tokio::spawn(async move { desk.answer(judge).await });
+        let answering = tokio::spawn(async move { desk.answer(authorize).await });
         let good = ask(port, &bind("uid=x,ou=db-B,ou=db-A", "yes")).await;
         assert_eq!(good[9], 0, "{good:?}");
         let bad = ask(port, &bind("uid=x,ou=db-A", "a-secret")).await;

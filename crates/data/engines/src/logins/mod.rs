@@ -17,7 +17,7 @@ mod bind;
 mod desk;
 mod peer;
 
-pub use desk::{Judge, LoginDesk, LoginQuestion};
+pub use desk::{Authorizer, LoginDesk, LoginQuestion};
 
 /// How a server treats users that come in with tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

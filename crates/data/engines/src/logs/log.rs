@@ -33,7 +33,8 @@ pub struct OpenLog {
 impl OpenLog {
     pub(super) fn new(file: File, hours: Option<Hours>) -> io::Result<OpenLog> {
         let found = file.metadata()?;
-        let (size, written_ms) = (found.size(), written_ms(&found));
+        let size = found.size();
+        let written_ms = written_ms(&found);
         let mut stretches = match hours {
             Some(hours) => hours.stretches(size, written_ms),
             None => vec![LogStretch {

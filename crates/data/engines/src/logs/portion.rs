@@ -106,7 +106,8 @@ mod tests {
     /// All portions from the beginning on.
     fn all(text: &str, lines_max: Option<usize>) -> Vec<String> {
         let (file, to) = log(text);
-        let (mut at, mut portions) = (0, Vec::new());
+        let mut at = 0;
+        let mut portions = Vec::new();
         loop {
             let portion = from(&file, at, to, lines_max).unwrap();
             portions.push(portion.text);

@@ -28,7 +28,7 @@ impl MemberPaths {
         let failed = || EngineError::io(format!("remove {}", self.copying().display()));
         durable::remove_tree(&self.copying()).map_err(failed())?;
         if self.data_state() != DataState::Missing {
-            self.require_room()?;
+            self.require_space()?;
         }
         let fresh = MemberPaths::new(&self.fresh(), account)?;
         for folder in [self.fresh(), self.fresh().join("log")] {
@@ -62,7 +62,8 @@ impl MemberPaths {
             return Ok(false);
         };
         let failed = || EngineError::io(format!("replace {}", self.data().display()));
-        let (data, condemned) = (self.data(), self.condemned());
+        let data = self.data();
+        let condemned = self.condemned();
         // Missing: it was moved already, and what followed was cut short.
         if fresh.data_state() == DataState::Whole {
             durable::remove_tree(&condemned).map_err(failed())?;
@@ -89,7 +90,7 @@ impl MemberPaths {
     /// As [`MemberPaths::prepare_fresh`].
     pub fn prepare_image(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
         self.discard_image()?;
-        self.require_room()?;
+        self.require_space()?;
         self.prepare_passage(account)
     }
 
@@ -129,7 +130,7 @@ impl MemberPaths {
 
     /// The present copy stays until the other one is whole, so both must fit. A disk that runs full would stop the server
     /// that runs on the present one.
-    pub(super) fn require_room(&self) -> Result<(), EngineError> {
+    pub(super) fn require_space(&self) -> Result<(), EngineError> {
         let data = self.data();
         let needed = bytes_below(&data) + RESERVE_BYTES;
         let stat = nix::sys::statvfs::statvfs(self.root())
@@ -138,7 +139,7 @@ impl MemberPaths {
         if free >= needed {
             return Ok(());
         }
-        Err(EngineError::NoRoomBeside {
+        Err(EngineError::NoSpaceBeside {
             data,
             needed_mib: needed >> 20,
             free_mib: free >> 20,

@@ -23,7 +23,7 @@ impl MemberPaths {
     /// [`EngineError::NoRoomBeside`] where the file system has no room for another copy of this size; [`EngineError::Io`].
     pub fn prepare_upgrade(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
         self.discard_upgrade()?;
-        self.require_room()?;
+        self.require_space()?;
         let place = MemberPaths::new(&self.upgrade(), account)?;
         place.prepare(account)?;
         Ok(place)

@@ -35,7 +35,7 @@ const RESTRICTED_SINCE: [(RedisFlavour, [u32; 2], &str); 2] = [
 ];
 
 /// The rights that Redis's documentation lists for Sentinel, but for PUBLISH: clients that subscribe to `*` would hear it.
-const SENTINEL_RIGHTS: &str = "allchannels +multi +slaveof +replicaof +ping +exec +subscribe +config|rewrite +role \
+const SENTINEL_PERMISSIONS: &str = "allchannels +multi +slaveof +replicaof +ping +exec +subscribe +config|rewrite +role \
     +info +client|setname +client|kill +script|kill";
 
 /// A user of clients.
@@ -80,20 +80,23 @@ impl Accounts {
             REPLICA_ACCOUNT,
             &format!("on #{digest} +psync +replconf +ping"),
         );
-        line(SENTINEL_ACCOUNT, &format!("on #{digest} {SENTINEL_RIGHTS}"));
+        line(
+            SENTINEL_ACCOUNT,
+            &format!("on #{digest} {SENTINEL_PERMISSIONS}"),
+        );
         if !self.users.iter().any(|user| user.name == "default") {
             line("default", "off");
         }
         for user in &self.users {
-            let mut rights = String::from("on ");
+            let mut permissions = String::from("on ");
             if user.no_password {
-                rights.push_str("nopass ");
+                permissions.push_str("nopass ");
             }
             for digest in &user.password_digests {
-                let _ = write!(rights, "#{digest} ");
+                let _ = write!(permissions, "#{digest} ");
             }
-            rights.push_str(&rules_for(server, &user.access, &restricted));
-            line(&user.name, &rights);
+            permissions.push_str(&rules_for(server, &user.access, &restricted));
+            line(&user.name, &permissions);
         }
         file
     }

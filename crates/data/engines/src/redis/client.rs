@@ -263,7 +263,8 @@ impl RedisClient {
     pub async fn replicate(&self, primary: Option<SocketAddr>) -> Result<(), EngineError> {
         match primary {
             Some(at) => {
-                let (ip, port) = (at.ip().to_string(), at.port().to_string());
+                let ip = at.ip().to_string();
+                let port = at.port().to_string();
                 self.ask(&["REPLICAOF", &ip, &port]).await
             }
             None => self.ask(&["REPLICAOF", "NO", "ONE"]).await,
@@ -276,7 +277,8 @@ impl RedisClient {
     /// # Errors
     /// [`EngineError::Redis`].
     pub async fn hand_over(&self, to: SocketAddr, within: Duration) -> Result<(), EngineError> {
-        let (ip, port) = (to.ip().to_string(), to.port().to_string());
+        let ip = to.ip().to_string();
+        let port = to.port().to_string();
         let within_ms = within.as_millis().to_string();
         self.ask(&["FAILOVER", "TO", &ip, &port, "TIMEOUT", &within_ms])
             .await

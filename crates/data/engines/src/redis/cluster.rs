@@ -88,7 +88,8 @@ impl ClusterNode {
             "-" => None,
             primary => Some(ClusterNodeId::parse(primary)?),
         };
-        let (_ping, _pong) = (words.next()?, words.next()?);
+        let _ping = words.next()?;
+        let _pong = words.next()?;
         let config_epoch = words.next()?.parse().ok()?;
         let linked = match words.next()? {
             "connected" => true,
@@ -130,7 +131,8 @@ impl ClusterNode {
             return Some(());
         }
         let (first, last) = word.split_once('-').unwrap_or((word, word));
-        let (first, last) = (parse_slot(first)?, parse_slot(last)?);
+        let first = parse_slot(first)?;
+        let last = parse_slot(last)?;
         (first <= last).then(|| self.slots.push((first, last)))
     }
 
@@ -175,10 +177,8 @@ mod tests {
              {B} :0@0 master,noaddr,fail - 0 0 0 disconnected\n"
         );
         let nodes = ClusterNode::parse_all(&text).unwrap();
-        let (a, b) = (
-            ClusterNodeId::parse(A).unwrap(),
-            ClusterNodeId::parse(B).unwrap(),
-        );
+        let a = ClusterNodeId::parse(A).unwrap();
+        let b = ClusterNodeId::parse(B).unwrap();
         let own = &nodes[0];
         assert!(own.myself && own.leads && own.linked && own.follows.is_none());
         assert_eq!(own.address, Some("127.0.1.1:20001".parse().unwrap()));

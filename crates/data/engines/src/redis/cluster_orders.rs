@@ -98,11 +98,9 @@ impl RedisClient {
     /// # Errors
     /// [`EngineError::Redis`].
     pub async fn meet(&self, at: SocketAddr, bus_port: u16) -> Result<(), EngineError> {
-        let (ip, port, bus) = (
-            at.ip().to_string(),
-            at.port().to_string(),
-            bus_port.to_string(),
-        );
+        let ip = at.ip().to_string();
+        let port = at.port().to_string();
+        let bus = bus_port.to_string();
         self.ask(&["CLUSTER", "MEET", &ip, &port, &bus]).await
     }
 
@@ -177,7 +175,8 @@ impl RedisClient {
         count: u16,
     ) -> Result<Vec<Vec<Vec<u8>>>, EngineError> {
         let words = |slot: &u16| {
-            let (slot, count) = (slot.to_string(), count.to_string());
+            let slot = slot.to_string();
+            let count = count.to_string();
             ["CLUSTER", "GETKEYSINSLOT", &slot, &count]
                 .map(str::to_owned)
                 .to_vec()

@@ -176,7 +176,8 @@ impl RedisConfig {
         line("cluster-node-timeout", &[&timeout_ms])?;
         // The record says which shard a member is of, also when its shard has no slots.
         line("cluster-allow-replica-migration", &["no"])?;
-        let (ip, port) = (self.listen.ip().to_string(), self.listen.port().to_string());
+        let ip = self.listen.ip().to_string();
+        let port = self.listen.port().to_string();
         let bus_port = cluster.bus_port.to_string();
         line("cluster-port", &[&bus_port])?;
         line("cluster-announce-ip", &[&ip])?;

@@ -8,7 +8,7 @@ use crate::durable;
 use crate::error::EngineError;
 use crate::process::millis;
 
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 
 impl RunningRedis {
     /// Closes the server's port, for a front to take it. Open connections stay.
@@ -65,7 +65,7 @@ impl RunningRedis {
                     log_tail: self.process().last_words(),
                 });
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 

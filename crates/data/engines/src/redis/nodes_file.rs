@@ -33,11 +33,10 @@ pub(crate) fn with_successor(file: &str, primary: SocketAddr, epoch: u64) -> Opt
     let is_successor =
         |line: &&str| ClusterNode::parse(line).is_some_and(|n| n.address == Some(primary));
     let is_own = |line: &&str| ClusterNode::parse(line).is_some_and(|n| n.myself);
-    let (own, successor) = (
-        file.lines().find(is_own)?,
-        file.lines().find(is_successor).filter(|s| !is_own(s))?,
-    );
-    let (id, slots) = (successor.split(' ').next()?, words_of_slots(own));
+    let own = file.lines().find(is_own)?;
+    let successor = file.lines().find(is_successor).filter(|s| !is_own(s))?;
+    let id = successor.split(' ').next()?;
+    let slots = words_of_slots(own);
     let lines = file.lines().map(|line| {
         if line == successor && slots.is_empty() {
             line.to_owned()

@@ -65,7 +65,8 @@ impl Vocabulary<'_> {
 
 /// The rules of an access string without passwords. The user and each selector end with `restricted`.
 pub(super) fn rules_for(server: Vocabulary<'_>, access: &str, restricted: &str) -> String {
-    let (mut user, mut selector) = (Scope::default(), None::<Scope>);
+    let mut user = Scope::default();
+    let mut selector = None::<Scope>;
     for mut word in access.split_whitespace() {
         if let Some(rest) = word.strip_prefix('(').filter(|_| selector.is_none()) {
             (word, selector) = (rest, Some(Scope::default()));

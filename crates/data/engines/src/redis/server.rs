@@ -16,8 +16,8 @@ use crate::guard::{GuardProgram, Signal};
 use crate::process::{EngineProcess, Launch, millis};
 
 /// The pause between two looks at a server grows from the first to the second.
-const LOOK_PAUSE_MIN: Duration = Duration::from_millis(5);
-const LOOK_PAUSE_MAX: Duration = Duration::from_millis(50);
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
+const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// What every Redis member of a node is run with.
 #[derive(Debug, Clone)]
@@ -73,10 +73,12 @@ impl RedisServer {
         accounts: &Accounts,
         lease: Option<Deadline>,
     ) -> Result<RunningRedis, EngineError> {
-        let (paths, account) = (&self.paths, &self.host.account);
+        let paths = &self.paths;
+        let account = &self.host.account;
         paths.prepare(account)?;
         paths.clear().await?;
-        let (install, has_json) = (&self.host.install, config.extras.module.is_some());
+        let install = &self.host.install;
+        let has_json = config.extras.module.is_some();
         account.write_private(&paths.acl(), &accounts.file(install, has_json))?;
         account.write_private(&paths.config(), &config.render(paths)?)?;
         let process = EngineProcess::launch(Launch {
@@ -196,7 +198,7 @@ pub(crate) async fn wait_ready(
     within: Duration,
 ) -> Result<(), EngineError> {
     let since = Instant::now();
-    let mut pause = LOOK_PAUSE_MIN;
+    let mut pause = POLL_PAUSE_MIN;
     loop {
         if let Some(kind) = process.exit() {
             return Err(refused_setting(process.explain_end(&kind)));
@@ -215,7 +217,7 @@ pub(crate) async fn wait_ready(
             });
         }
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(LOOK_PAUSE_MAX);
+        pause = (pause * 2).min(POLL_PAUSE_MAX);
     }
 }
 

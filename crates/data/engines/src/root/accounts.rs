@@ -15,7 +15,8 @@ use crate::confine::owners;
 /// Writes `passwd` and `group` to `folder`: those of the image, with the host's accounts in place of others of the same name
 /// or number.
 pub(super) fn write(image: &Path, folder: &Path, ids: &[(u32, u32)]) -> io::Result<()> {
-    let (mut users, mut groups) = (Vec::new(), Vec::new());
+    let mut users = Vec::new();
+    let mut groups = Vec::new();
     for &(uid, gid) in ids {
         let name = if owners::IDS.contains(&uid) {
             owners::name(uid)

@@ -11,7 +11,7 @@ use std::process::Command;
 use rustix::fs::{Dir, Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
 
-use super::View;
+use super::MountView;
 use super::processor::Processor;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
@@ -48,18 +48,18 @@ impl EngineRoot {
 
     /// Whether a path inside leads to a file. Links are followed as they are inside, and never out of the root.
     pub(crate) fn is_file(&self, inside: &Path) -> bool {
-        let look = || {
+        let poll = || {
             let Some(file) = self.find(inside, OFlags::PATH)? else {
                 return Ok(false);
             };
             Ok(File::from(file).metadata()?.is_file())
         };
-        self.told(inside, look())
+        self.told(inside, poll())
     }
 
     /// The names in a folder inside, in their order; none when there is no such folder.
     pub fn names(&self, inside: &Path) -> Vec<OsString> {
-        let look = || {
+        let poll = || {
             let Some(folder) = self.find(inside, OFlags::RDONLY | OFlags::DIRECTORY)? else {
                 return Ok(Vec::new());
             };
@@ -73,7 +73,7 @@ impl EngineRoot {
             names.sort();
             Ok(names)
         };
-        self.told(inside, look())
+        self.told(inside, poll())
     }
 
     /// What was found; nothing, and a word in the log, where that cannot be told.
@@ -118,8 +118,8 @@ impl EngineRoot {
     }
 
     /// What a program sees that is run there with these folders of the host.
-    pub(crate) fn view(&self, shown: Vec<PathBuf>) -> View {
-        View {
+    pub(crate) fn view(&self, shown: Vec<PathBuf>) -> MountView {
+        MountView {
             root: self.folder.clone(),
             shown,
             programs: Vec::new(),

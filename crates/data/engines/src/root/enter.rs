@@ -12,7 +12,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{chdir, getegid, geteuid, pivot_root};
 
 use super::host_parts::{self, mount_memory, within};
-use super::skeleton::{Shown, Skeleton, bind, during, make_place, seal};
+use super::skeleton::{BindMount, Skeleton, bind, during, make_place, make_read_only};
 use super::{accounts, time_zones};
 use crate::confine::Sandbox;
 
@@ -34,7 +34,7 @@ pub(super) const HOST: &str = "/";
 
 /// What a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct View {
+pub struct MountView {
     /// The root's folder; `/` for the host's own file system.
     pub(crate) root: PathBuf,
     /// Folders of the host that are at the same paths there; those that do not exist are left out.
@@ -47,9 +47,9 @@ pub struct View {
     pub(crate) beside: Option<Beside>,
 }
 
-impl View {
+impl MountView {
     /// The view of a program that works together with another one. The other's root is seen at `at`, unless it is the same.
-    pub fn with(mut self, other: View, at: &Path) -> View {
+    pub fn with(mut self, other: MountView, at: &Path) -> MountView {
         self.programs.extend(other.programs);
         self.beside = (self.root != other.root).then(|| Beside {
             root: other.root,
@@ -78,7 +78,7 @@ pub(crate) struct Beside {
 /// # Errors
 /// Those of the system, with what was being done; the process must end then.
 pub(crate) fn enter(
-    view: &View,
+    view: &MountView,
     account: Option<(u32, u32)>,
     sandbox: Option<&Sandbox>,
 ) -> io::Result<()> {
@@ -91,7 +91,7 @@ pub(crate) fn enter(
     let flags = MsFlags::MS_REC | MsFlags::MS_SLAVE;
     mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?;
     if let Some(beside) = view.beside.as_ref().filter(|_| sees_host) {
-        return bind(&beside.root, &beside.at).and_then(|()| seal(&beside.at));
+        return bind(&beside.root, &beside.at).and_then(|()| make_read_only(&beside.at));
     }
     let opened = OpenOptions::new()
         .read(true)
@@ -122,10 +122,10 @@ pub(crate) fn enter(
     for path in shared.chain(view.beside.as_ref().map(|beside| &beside.at)) {
         let place = within(base, path);
         if place.is_dir() {
-            seal(&place)?;
+            make_read_only(&place)?;
         }
     }
-    seal(base)?;
+    make_read_only(base)?;
     chdir(base)?;
     // The old root comes to lie over the new one, and goes.
     pivot_root(".", ".").map_err(|e| during("change the root to", base)(e.into()))?;
@@ -133,26 +133,30 @@ pub(crate) fn enter(
     Ok(chdir("/")?)
 }
 
-fn lay_host(base: &Path, shown: &[Shown], sandbox: &Sandbox) -> io::Result<()> {
+fn lay_host(base: &Path, shown: &[BindMount], sandbox: &Sandbox) -> io::Result<()> {
     let image = &base.join(MADE).join("empty");
     make_place(image, true)?;
     Skeleton { base, image }.build(shown)?;
     host_parts::show(base, &sandbox.programs)
 }
 
-fn lay_root(base: &Path, image: &Path, mut shown: Vec<Shown>) -> io::Result<()> {
+fn lay_root(base: &Path, image: &Path, mut shown: Vec<BindMount>) -> io::Result<()> {
     let names = NAMES.iter().map(Path::new).filter(|path| path.is_file());
-    shown.extend(names.map(|path| Shown {
+    shown.extend(names.map(|path| BindMount {
         is_folder: false,
-        ..Shown::folder(path)
+        ..BindMount::folder(path)
     }));
     let zones = time_zones::complete(image, &base.join(MADE), &Path::new(HOST).join(MADE))?;
     shown.extend(zones.clone());
     Skeleton { base, image }.build(&shown)?;
-    zones.map_or(Ok(()), |zones| seal(&base.join(zones.at)))
+    zones.map_or(Ok(()), |zones| make_read_only(&base.join(zones.at)))
 }
 
-fn all_shown(view: &View, made: &Path, sandbox: Option<&Sandbox>) -> io::Result<Vec<Shown>> {
+fn all_shown(
+    view: &MountView,
+    made: &Path,
+    sandbox: Option<&Sandbox>,
+) -> io::Result<Vec<BindMount>> {
     let folders = match sandbox {
         Some(sandbox) => [&sandbox.own[..], &sandbox.shared].concat(),
         None => [&view.shown[..], &SCRATCH.map(PathBuf::from)].concat(),
@@ -161,11 +165,11 @@ fn all_shown(view: &View, made: &Path, sandbox: Option<&Sandbox>) -> io::Result<
         .iter()
         .map(Path::new)
         .chain(folders.iter().map(PathBuf::as_path));
-    let mut shown: Vec<Shown> = folders
+    let mut shown: Vec<BindMount> = folders
         .filter(|path| path.is_dir())
-        .map(Shown::folder)
+        .map(BindMount::folder)
         .collect();
-    shown.extend(["passwd", "group"].map(|name| Shown {
+    shown.extend(["passwd", "group"].map(|name| BindMount {
         at: Path::new("etc").join(name),
         source: made.join(name),
         is_folder: false,
@@ -180,9 +184,9 @@ fn all_shown(view: &View, made: &Path, sandbox: Option<&Sandbox>) -> io::Result<
             make_place(&source, true)?;
             host_parts::show(&source, &sandbox.programs)?;
         }
-        shown.push(Shown {
+        shown.push(BindMount {
             source,
-            ..Shown::folder(&beside.at)
+            ..BindMount::folder(&beside.at)
         });
     }
     Ok(shown)
@@ -199,7 +203,8 @@ fn leave_host(is_root: bool) -> io::Result<()> {
             )
         });
     }
-    let (uid, gid) = (geteuid(), getegid());
+    let uid = geteuid();
+    let gid = getegid();
     unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS).map_err(|e| {
         refused(
             "this host lets only root make user namespaces: run Quorate as root, or allow them (the settings \

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
 
-use super::skeleton::{Shown, bind, during, make_place, seal};
+use super::skeleton::{BindMount, bind, during, make_place, make_read_only};
 use crate::confine::DEVICES;
 
 /// The place of the host's `/etc`. It is as deep as the real one, so relative links in it still lead somewhere.
@@ -25,7 +25,7 @@ pub(super) fn mount_memory(at: &Path, options: &str) -> io::Result<()> {
 }
 
 /// Makes an engine's own `/dev` and `/tmp` below `made`.
-pub(super) fn scratch(made: &Path) -> io::Result<[Shown; 2]> {
+pub(super) fn scratch(made: &Path) -> io::Result<[BindMount; 2]> {
     for (folder, options) in [("tmp", "size=256m"), ("dev/shm", "size=50%")] {
         make_place(&made.join(folder), true)?;
         mount_memory(&made.join(folder), options)?;
@@ -42,7 +42,7 @@ pub(super) fn scratch(made: &Path) -> io::Result<[Shown; 2]> {
     ] {
         symlink(target, made.join("dev").join(name))?;
     }
-    Ok(["dev", "tmp"].map(|name| Shown {
+    Ok(["dev", "tmp"].map(|name| BindMount {
         at: name.into(),
         source: made.join(name),
         is_folder: true,
@@ -67,7 +67,7 @@ pub(super) fn show(base: &Path, paths: &[PathBuf]) -> io::Result<()> {
 fn show_at(path: &Path, place: &Path) -> io::Result<()> {
     make_place(place, path.is_dir())?;
     bind(path, place)?;
-    seal(place)
+    make_read_only(place)
 }
 
 /// Fills `/etc` with links, beside the user database that is there. A mount over the host's own `passwd` would vanish

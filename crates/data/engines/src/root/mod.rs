@@ -27,7 +27,7 @@ mod store;
 mod time_zones;
 
 pub use engine_root::EngineRoot;
-pub use enter::View;
+pub use enter::MountView;
 pub(crate) use enter::{Beside, enter};
 pub use place::Place;
 pub use store::{AddedEngine, EngineStore, GrowingRoot};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::enter::HOST;
-use super::{EngineRoot, View};
+use super::{EngineRoot, MountView};
 
 /// The names in a folder of the host, in their order.
 fn names_in(folder: &Path) -> Vec<OsString> {
@@ -96,11 +96,11 @@ impl Place {
     }
 
     /// The view of these programs below a guard, with these folders of the host.
-    pub fn view(&self, programs: &[&Path], shown: &[&Path]) -> View {
+    pub fn view(&self, programs: &[&Path], shown: &[&Path]) -> MountView {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {
             Some(root) => root.view(owned(shown)),
-            None => View {
+            None => MountView {
                 root: PathBuf::from(HOST),
                 shown: owned(shown),
                 programs: owned(programs),

@@ -10,7 +10,8 @@ pub(super) fn repair(fresh: &Path, kept: &Path) -> io::Result<()> {
     // Listed first, as entries leave the folder on the way.
     let entries: Vec<_> = fs::read_dir(fresh)?.collect::<Result<_, _>>()?;
     for entry in entries {
-        let (from, to) = (entry.path(), kept.join(entry.file_name()));
+        let from = entry.path();
+        let to = kept.join(entry.file_name());
         let wanted = entry.metadata()?;
         match fs::symlink_metadata(&to) {
             Ok(found) if found.is_dir() && wanted.is_dir() => repair(&from, &to)?,
@@ -44,7 +45,8 @@ fn is_same(
     let mut one = BufReader::new(File::open(one)?);
     let mut other = BufReader::new(File::open(other)?);
     loop {
-        let (left, right) = (one.fill_buf()?, other.fill_buf()?);
+        let left = one.fill_buf()?;
+        let right = other.fill_buf()?;
         let common = left.len().min(right.len());
         if common == 0 || left[..common] != right[..common] {
             return Ok(left.is_empty() && right.is_empty());

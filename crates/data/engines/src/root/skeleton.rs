@@ -14,7 +14,7 @@ use nix::sys::statvfs::{FsFlags, statvfs};
 
 /// Something of the host's that is to be seen.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Shown {
+pub(super) struct BindMount {
     /// Where, from the top of the tree and without its slash.
     pub(super) at: PathBuf,
     /// What.
@@ -23,10 +23,10 @@ pub(super) struct Shown {
     pub(super) is_folder: bool,
 }
 
-impl Shown {
+impl BindMount {
     /// A folder of the host under its own path.
-    pub(super) fn folder(path: &Path) -> Shown {
-        Shown {
+    pub(super) fn folder(path: &Path) -> BindMount {
+        BindMount {
             at: path.strip_prefix("/").unwrap_or(path).to_path_buf(),
             source: path.to_path_buf(),
             is_folder: true,
@@ -34,8 +34,8 @@ impl Shown {
     }
 
     /// Whether `other` shows this one already.
-    fn is_within(&self, other: &Shown) -> bool {
-        let is_same = |shown: &Shown| shown.source == Path::new("/").join(&shown.at);
+    fn is_within(&self, other: &BindMount) -> bool {
+        let is_same = |shown: &BindMount| shown.source == Path::new("/").join(&shown.at);
         self.at != other.at && self.at.starts_with(&other.at) && is_same(self) && is_same(other)
     }
 }
@@ -50,8 +50,8 @@ pub(super) struct Skeleton<'a> {
 
 impl Skeleton<'_> {
     /// Mounts the image, then what is shown.
-    pub(super) fn build(&self, shown: &[Shown]) -> io::Result<()> {
-        let mut needed: Vec<&Shown> = shown
+    pub(super) fn build(&self, shown: &[BindMount]) -> io::Result<()> {
+        let mut needed: Vec<&BindMount> = shown
             .iter()
             .filter(|one| !shown.iter().any(|other| one.is_within(other)))
             .collect();
@@ -69,12 +69,13 @@ impl Skeleton<'_> {
     }
 
     /// Mounts what the image has in one folder, which is there.
-    fn lay(&self, folder: &Path, shown: &[&Shown]) -> io::Result<()> {
+    fn lay(&self, folder: &Path, shown: &[&BindMount]) -> io::Result<()> {
         let listed = fs::read_dir(self.image.join(folder)).map_err(during("read", folder))?;
         for entry in listed {
             let entry = entry?;
-            let (at, kind) = (folder.join(entry.file_name()), entry.file_type()?);
-            let below: Vec<&Shown> = shown
+            let at = folder.join(entry.file_name());
+            let kind = entry.file_type()?;
+            let below: Vec<&BindMount> = shown
                 .iter()
                 .copied()
                 .filter(|one| one.at.starts_with(&at))
@@ -91,7 +92,7 @@ impl Skeleton<'_> {
     }
 
     /// Whether the image has something to mount this on, without a link on the way.
-    fn has_place(&self, one: &Shown) -> bool {
+    fn has_place(&self, one: &BindMount) -> bool {
         let mut above = one.at.ancestors().skip(1);
         let kind =
             |at: &Path| fs::symlink_metadata(self.image.join(at)).map(|found| found.file_type());
@@ -104,14 +105,15 @@ impl Skeleton<'_> {
 
     /// Has one entry of the image appear at its place. Devices and sockets are left out.
     fn graft(&self, at: &Path, kind: FileType) -> io::Result<()> {
-        let (from, to) = (self.image.join(at), self.base.join(at));
+        let from = self.image.join(at);
+        let to = self.base.join(at);
         if kind.is_symlink() {
             return symlink(fs::read_link(from)?, &to).map_err(during("make", at));
         }
         if kind.is_dir() || kind.is_file() {
             make_place(&to, kind.is_dir())?;
             bind(&from, &to)?;
-            seal(&to)?;
+            make_read_only(&to)?;
         }
         Ok(())
     }
@@ -143,7 +145,7 @@ pub(super) fn bind(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// Keeps a mount from being written to. What its file system was mounted with stays: only its owner may loosen that.
-pub(super) fn seal(place: &Path) -> io::Result<()> {
+pub(super) fn make_read_only(place: &Path) -> io::Result<()> {
     let has = statvfs(place)?.flags();
     let mut flags = MsFlags::MS_REMOUNT
         | MsFlags::MS_BIND

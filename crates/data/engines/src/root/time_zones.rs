@@ -10,7 +10,7 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use super::skeleton::{Shown, bind, during, make_place, seal};
+use super::skeleton::{BindMount, bind, during, make_place, make_read_only};
 use crate::zone_names::{ZoneSource, missing_zones};
 
 const ZONES: &str = "usr/share/zoneinfo";
@@ -18,7 +18,11 @@ const OF_ROOT: &str = "zoneinfo-of-root";
 
 /// Makes the complete folder in `made`, which the engine sees as `made_inside`. None where the image lacks no zone, or has no
 /// such folder: its engine then brings its own zones, or needs none.
-pub(super) fn complete(image: &Path, made: &Path, made_inside: &Path) -> io::Result<Option<Shown>> {
+pub(super) fn complete(
+    image: &Path,
+    made: &Path,
+    made_inside: &Path,
+) -> io::Result<Option<BindMount>> {
     let mut way = Path::new(ZONES)
         .ancestors()
         .filter(|at| *at != Path::new(""));
@@ -36,10 +40,11 @@ pub(super) fn complete(image: &Path, made: &Path, made_inside: &Path) -> io::Res
     if missing.is_empty() {
         return Ok(None);
     }
-    let (mounted, zones) = (made.join(OF_ROOT), made.join("zoneinfo"));
+    let mounted = made.join(OF_ROOT);
+    let zones = made.join("zoneinfo");
     make_place(&mounted, true)?;
     bind(&own, &mounted)?;
-    seal(&mounted)?;
+    make_read_only(&mounted)?;
     let inside = made_inside.join(OF_ROOT);
     let names: Vec<&Path> = missing.iter().map(|(name, _)| Path::new(name)).collect();
     link_folder(&own, &zones, &inside, Path::new(""), &names)?;
@@ -54,7 +59,7 @@ pub(super) fn complete(image: &Path, made: &Path, made_inside: &Path) -> io::Res
         };
         added.map_err(during("add the time zone", Path::new(name)))?;
     }
-    Ok(Some(Shown {
+    Ok(Some(BindMount {
         at: ZONES.into(),
         source: zones,
         is_folder: true,

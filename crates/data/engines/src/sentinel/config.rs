@@ -9,7 +9,7 @@ use crate::error::EngineError;
 use crate::redis::{AGENT_ACCOUNT, RedisPaths, RedisTls, SENTINEL_ACCOUNT, quoted, tls_lines};
 
 /// What a client of Sentinel may do, as Redis's documentation lists it, and INFO; nothing that changes anything.
-const CLIENT_RIGHTS: &str = "allchannels -@all +auth +client|getname +client|id +client|setname +command \
+const CLIENT_PERMISSIONS: &str = "allchannels -@all +auth +client|getname +client|id +client|setname +command \
     +hello +info +ping +role +subscribe +psubscribe +unsubscribe +punsubscribe +sentinel|get-master-addr-by-name \
     +sentinel|master +sentinel|masters +sentinel|myid +sentinel|replicas +sentinel|sentinels +sentinel|slaves";
 
@@ -84,7 +84,7 @@ impl SentinelConfig {
         format!(
             "user default reset off\nuser {AGENT_ACCOUNT} reset on #{inner} allchannels +@all\n\
              user {SENTINEL_ACCOUNT} reset on #{inner} allchannels +@all\n\
-             user {CLIENT_ACCOUNT} reset on #{client} {CLIENT_RIGHTS}\n"
+             user {CLIENT_ACCOUNT} reset on #{client} {CLIENT_PERMISSIONS}\n"
         )
     }
 }

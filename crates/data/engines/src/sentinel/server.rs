@@ -76,7 +76,8 @@ impl SentinelServer {
         mut config: SentinelConfig,
         within: Duration,
     ) -> Result<RunningSentinel, EngineError> {
-        let (paths, account) = (&self.paths, &self.host.account);
+        let paths = &self.paths;
+        let account = &self.host.account;
         paths.prepare(account)?;
         paths.clear().await?;
         match fs::read_to_string(paths.config()) {

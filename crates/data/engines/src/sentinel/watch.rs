@@ -96,14 +96,13 @@ impl RedisClient {
     /// # Errors
     /// [`EngineError::Redis`]; what was done until then is taken back.
     pub async fn watch(&self, what: &Watching) -> Result<(), EngineError> {
-        let (ip, port) = (
-            what.primary.ip().to_string(),
-            what.primary.port().to_string(),
-        );
+        let ip = what.primary.ip().to_string();
+        let port = what.primary.port().to_string();
         let quorum = what.quorum.to_string();
         let monitor = ["SENTINEL", "MONITOR", &what.name, &ip, &port, &quorum];
         self.ask::<()>(&monitor).await?;
-        let (down, failover) = (BUSY_MAX_MS.to_string(), FAILOVER_TIMEOUT_MS.to_string());
+        let down = BUSY_MAX_MS.to_string();
+        let failover = FAILOVER_TIMEOUT_MS.to_string();
         let settings = [
             ("auth-user", SENTINEL_ACCOUNT),
             ("auth-pass", what.password.as_str()),

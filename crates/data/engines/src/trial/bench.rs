@@ -14,7 +14,7 @@ use crate::process::millis;
 
 /// How long a server may take to start, and a follower to catch up.
 pub const STEP_WAIT: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// A place for trials.
 #[derive(Clone)]
@@ -105,7 +105,7 @@ where
                 waited_ms: millis(STEP_WAIT),
             });
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
     Ok(())
 }

@@ -98,7 +98,7 @@ fn a_layer_takes_away_and_replaces_what_others_made() {
 }
 
 #[test]
-fn everybody_may_read_and_nobody_gets_another_ones_rights() {
+fn everybody_may_read_and_nobody_gets_another_ones_permissions() {
     let (_place, root, applied) = apply(vec![
         Layer::new()
             .folder("closed", 0o500)

@@ -29,7 +29,7 @@ pub(crate) const APPLIER_USER: &str = "rdsapplier";
 /// The least time between two attempts at one order.
 const RETRY_AFTER: Duration = Duration::from_secs(3);
 /// How often a transaction that waits for its delay looks for another order.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// One attempt at an order. It ends when this is dropped.
 #[derive(Debug)]
@@ -109,10 +109,8 @@ async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuild
         Flavour::Mariadb => "BINLOG REPLAY",
         Flavour::Mysql => "REPLICATION_APPLIER",
     };
-    let (account, privileges) = (
-        format!("{APPLIER_USER}@localhost"),
-        master_privileges(server).await?,
-    );
+    let account = format!("{APPLIER_USER}@localhost");
+    let privileges = master_privileges(server).await?;
     let statements = [
         UNLOGGED,
         &format!("CREATE USER IF NOT EXISTS {account} IDENTIFIED BY '{password}'"),
@@ -165,7 +163,7 @@ impl Applier {
                             order
                                 .commit(&mut session, &format!("behind = {}", age_s()))
                                 .await?;
-                            tokio::time::sleep(LOOK_EVERY).await;
+                            tokio::time::sleep(POLL_EVERY).await;
                         }
                     }
                     Step::Run(sql) if packet.is_some_and(|most| sql.len() + 1 >= most) => {

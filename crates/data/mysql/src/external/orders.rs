@@ -101,7 +101,8 @@ pub(super) async fn commit_if(
 /// The changes that note a place.
 pub(super) fn reached(place: &Place, behind_s: u64) -> String {
     let gtids = place.gtids.as_deref().map_or(String::from("gtids"), quoted);
-    let (file, position) = (quoted(&place.file), place.position);
+    let file = quoted(&place.file);
+    let position = place.position;
     format!("file = {file}, position = {position}, gtids = {gtids}, behind = {behind_s}")
 }
 

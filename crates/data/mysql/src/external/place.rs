@@ -36,7 +36,8 @@ impl Place {
                 server,
                 number,
             } => {
-                let (own, last) = (format!("{domain}-"), format!("{domain}-{server}-{number}"));
+                let own = format!("{domain}-");
+                let last = format!("{domain}-{server}-{number}");
                 let others = gtids.split(',').map(str::trim);
                 let others = others.filter(|other| !other.is_empty() && !other.starts_with(&own));
                 others.chain([last.as_str()]).collect::<Vec<_>>().join(",")

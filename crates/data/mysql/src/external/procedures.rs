@@ -9,7 +9,7 @@ const AT: &str = "IN log_name VARCHAR(512), IN log_position BIGINT";
 const TLS: &str = "IN ssl_encryption BOOL";
 const DELAY: &str = "IN delay_seconds INT";
 /// How often, ten times a second, a start looks whether the node has tried it.
-const START_LOOKS_MAX: u32 = 150;
+const START_POLLS_MAX: u32 = 150;
 
 /// Signatures and bodies. AWS renamed `master` to `source` with MySQL 8.4: both names are there.
 pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
@@ -143,8 +143,8 @@ fn start(checks: &str, skips: bool) -> String {
          skip_one = {skips}, errno = 0, error = NULL"
     );
     format!(
-        "{} WHILE looks < {START_LOOKS_MAX} DO \
-           SELECT IF(MAX(state = 'starting'), looks + 1, {START_LOOKS_MAX}) INTO looks FROM {PROGRESS}; COMMIT; DO SLEEP(0.1); \
+        "{} WHILE looks < {START_POLLS_MAX} DO \
+           SELECT IF(MAX(state = 'starting'), looks + 1, {START_POLLS_MAX}) INTO looks FROM {PROGRESS}; COMMIT; DO SLEEP(0.1); \
          END WHILE; \
          SELECT CONCAT('Replication is ', state, '. ', COALESCE(CONCAT(error, '. '), ''), \
            'CALL mysql.rds_replica_status shows how it stands.') AS Message FROM {PROGRESS}; COMMIT;",

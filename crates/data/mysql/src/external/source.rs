@@ -78,7 +78,8 @@ async fn ask(
         )));
     }
     source.query_drop(WISHES).await.map_err(Halt::of_source)?;
-    let (request, place) = (BinlogStreamRequest::new(follower), &order.place);
+    let request = BinlogStreamRequest::new(follower);
+    let place = &order.place;
     let request = match (&place.gtids, flavour) {
         (None, _) => request
             .with_filename(place.file.as_bytes())

@@ -43,7 +43,8 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
         // An older source has no such setting, and its new tables must get the collation of its earlier ones.
         set[0] += " /*M!110201 , character_set_collations = '' */";
     }
-    let (mut fields, mut micros) = (Fields(query.status_vars_raw()), 0);
+    let mut fields = Fields(query.status_vars_raw());
+    let mut micros = 0;
     while let Some(key) = fields.number(1) {
         let mut numbers = |bytes, names: &[&str]| {
             for name in names {
@@ -148,7 +149,8 @@ pub(super) fn variable(mut fields: Fields<'_>) -> Option<[String; 2]> {
     if fields.number(1)? != 0 {
         return Some([names, format!("SET @{name} = NULL")]);
     }
-    let (kind, collation) = (fields.number(1)?, fields.number(4)?);
+    let kind = fields.number(1)?;
+    let collation = fields.number(4)?;
     let mut value = Fields(fields.counted(4)?);
     let is_unsigned = fields.number(1).is_some_and(|flags| flags & 1 != 0);
     let value = match kind {
@@ -171,7 +173,8 @@ fn decimal(mut fields: Fields<'_>) -> Option<String> {
     let &[all, scale] = fields.bytes(2)? else {
         return None;
     };
-    let (whole, scale) = (usize::from(all.checked_sub(scale)?), usize::from(scale));
+    let whole = usize::from(all.checked_sub(scale)?);
+    let scale = usize::from(scale);
     let (sign, mask) = if fields.0.first()? & 0x80 == 0 {
         ("-", 0xff)
     } else {
@@ -185,7 +188,8 @@ fn decimal(mut fields: Fields<'_>) -> Option<String> {
         vec![scale % 9],
     ]
     .concat();
-    let (mut plain, mut digits) = (Fields(&plain), String::new());
+    let mut plain = Fields(&plain);
+    let mut digits = String::new();
     for width in groups.into_iter().filter(|width| *width > 0) {
         digits += &format!(
             "{:0width$}",

@@ -104,7 +104,8 @@ impl Translator {
 
     pub(super) fn take(&mut self, event: &Event) -> Result<Vec<Step>, Halt> {
         check_sum(event)?;
-        let (header, fields) = (event.header(), Fields(event.data()));
+        let header = event.header();
+        let fields = Fields(event.data());
         if header.log_pos() != 0 {
             self.read_to = header.log_pos().into();
         }
@@ -173,7 +174,8 @@ impl Translator {
         let mut fields = Fields(event.data());
         match event.header().event_type_raw() {
             kind::MARIADB_GTID => {
-                let (number, domain) = (fields.number(8)?, fields.number(4)?.try_into().ok()?);
+                let number = fields.number(8)?;
+                let domain = fields.number(4)?.try_into().ok()?;
                 let server = event.header().server_id();
                 self.gtid = Some(Gtid::Mariadb {
                     domain,
@@ -237,7 +239,8 @@ impl Translator {
     }
 
     fn run_statement(&mut self, event: &Event, query: &QueryEvent<'_>) -> Result<(), Halt> {
-        let (header, sql) = (event.header(), query.query_raw());
+        let header = event.header();
+        let sql = query.query_raw();
         if query.error_code() != 0 {
             let why = format!(
                 "A statement failed half way at the source: {}",
@@ -264,7 +267,8 @@ impl Translator {
 
     fn map_table(&mut self, event: &Event) -> Option<()> {
         let mut fields = Fields(event.data());
-        let (table, _flags) = (fields.number(TABLE_ID_BYTES as u64)?, fields.number(2)?);
+        let table = fields.number(TABLE_ID_BYTES as u64)?;
+        let _flags = fields.number(2)?;
         // The tables of this schema are each server's own.
         if fields.counted(1)? == b"mysql" {
             self.left_out.push(table);
@@ -276,7 +280,8 @@ impl Translator {
 
     fn add_rows(&mut self, event: &Event) -> Option<()> {
         let mut fields = Fields(event.data());
-        let (table, flags) = (fields.number(TABLE_ID_BYTES as u64)?, fields.bytes(2)?[0]);
+        let table = fields.number(TABLE_ID_BYTES as u64)?;
+        let flags = fields.bytes(2)?[0];
         if !self.left_out.contains(&table) {
             self.last_rows_at = self.rows.len();
             self.rows.extend(encode(event, &[]));

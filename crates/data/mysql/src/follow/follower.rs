@@ -13,7 +13,7 @@ use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 use crate::standby::standby_user;
 
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 pub(super) const APPLYING: &str = "apply the relay log";
 
 /// The server to follow.
@@ -190,7 +190,7 @@ pub async fn apply_rest(server: &RunningMysql, within: Duration) -> Result<(), E
                 waited_ms: millis(within),
             });
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
     Ok(())
 }

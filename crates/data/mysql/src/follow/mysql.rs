@@ -216,7 +216,8 @@ pub(crate) fn transactions(set: &str) -> u64 {
     let parts = set.split([',', ':']).map(str::trim);
     let counts = parts.filter_map(|part| {
         let (first, last) = part.split_once('-').unwrap_or((part, part));
-        let (first, last) = (first.parse::<u64>().ok()?, last.parse::<u64>().ok()?);
+        let first = first.parse::<u64>().ok()?;
+        let last = last.parse::<u64>().ok()?;
         Some((last + 1).saturating_sub(first))
     });
     counts.sum()

@@ -132,9 +132,11 @@ impl LogMirror {
     }
 
     fn lacking_of(&self, file: &LogSize) -> Vec<LogRange> {
-        let (mut at, mut ranges) = (self.held.get(&file.name).copied().unwrap_or(0), Vec::new());
+        let mut at = self.held.get(&file.name).copied().unwrap_or(0);
+        let mut ranges = Vec::new();
         while at < file.bytes {
-            let (name, bytes) = (file.name.clone(), RANGE_BYTES_MAX.min(file.bytes - at));
+            let name = file.name.clone();
+            let bytes = RANGE_BYTES_MAX.min(file.bytes - at);
             ranges.push(LogRange { name, at, bytes });
             at += bytes;
         }
@@ -146,7 +148,9 @@ impl LogMirror {
     /// # Errors
     /// [`EngineError::Io`].
     pub async fn add(&mut self, range: LogRange, mut bytes: Vec<u8>) -> Result<(), EngineError> {
-        let (folder, name, at) = (self.folder.clone(), range.name.clone(), range.at);
+        let folder = self.folder.clone();
+        let name = range.name.clone();
+        let at = range.at;
         let end = at + bytes.len() as u64;
         let written = blocking(move || {
             number_of(&name)?;

@@ -33,7 +33,8 @@ impl LogMirror {
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`]; [`EngineError::Io`], also when the relay log does not continue the mirror.
     pub async fn complete(self, server: &RunningMysql) -> Result<WholeMirror, EngineError> {
-        let (data, applied) = (server.paths().data(), transactions_of(server).await?);
+        let data = server.paths().data();
+        let applied = transactions_of(server).await?;
         let completed = blocking(move || self.end_at(&applied, &data)).await;
         completed.map_err(EngineError::io(DOING))
     }
@@ -80,7 +81,8 @@ fn append_received(
     applied: &GtidSet,
 ) -> io::Result<()> {
     let apart = || io::Error::other("the relay log does not continue the mirror");
-    let (mut end, mut to) = (file.metadata()?.len(), BufWriter::new(file));
+    let mut end = file.metadata()?.len();
+    let mut to = BufWriter::new(file);
     // The transaction whose events are being appended.
     let mut taken = None;
     // After an empty file, positions in the next one would fit too.
@@ -96,7 +98,8 @@ fn append_received(
         while let Some(event) = log.next_event()? {
             let is_lacking = match event {
                 Event::Begin(begun) => {
-                    let (server, number) = (begun.server, begun.number);
+                    let server = begun.server;
+                    let number = begun.number;
                     if taken == Some((server.clone(), number)) {
                         // It was cut short, and is sent again.
                         return Err(apart());
@@ -139,7 +142,8 @@ impl WholeMirror {
             .run(DOING, "SET GLOBAL innodb_fast_shutdown = 2")
             .await?;
         server.stop(STOP_MAX).await?;
-        let (data, account) = (server.paths().data(), server.account().clone());
+        let data = server.paths().data();
+        let account = server.account().clone();
         let moved = blocking(move || self.move_into(&data, &account)).await;
         moved.map_err(EngineError::io(DOING))
     }

@@ -97,7 +97,8 @@ fn standby() -> (TempDir, LogMirror) {
 
 #[tokio::test]
 async fn the_log_ends_with_the_last_applied_transaction_however_far_the_mirror_came() {
-    let (open, closed) = (log(IN_USE, 1..=5), log(0, 1..=5));
+    let open = log(IN_USE, 1..=5);
+    let closed = log(0, 1..=5);
     for mirrored in 1..=4 {
         let (root, mut mirror) = standby();
         pull(&mut mirror, &[("binlog.1", &open.bytes[..open.begins[0]])]).await;
@@ -142,7 +143,8 @@ async fn a_file_that_a_crash_has_shortened_is_mirrored_again() {
 
 #[tokio::test]
 async fn a_mirror_that_could_mislead_a_reader_is_not_used() {
-    let (first, next) = (log(0, 1..=3), log(0, 2..=3));
+    let first = log(0, 1..=3);
+    let next = log(0, 2..=3);
     let rest = &first.bytes[first.begins[1]..];
     let sent_again = [
         &first.bytes[first.begins[1]..first.begins[2] + 50],

@@ -39,7 +39,8 @@ fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Ve
         set,
         Until::Moment(to_ms.map(UnixMillis)),
     )?;
-    let (mut found, mut changes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut changes = 0;
     for name in relay.files {
         let mut log = LogReader::open(&folder.path().join(name))?;
         assert!(matches!(

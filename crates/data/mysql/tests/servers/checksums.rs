@@ -29,7 +29,8 @@ async fn mariadb_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotatio
 
     sql("use shop; update large set n = 0 where n in (1, 60000); update `o'dd``` set a = null, b = 'x';
         alter table t engine = MyISAM");
-    let (large, odd) = ("shop.large", "shop.o'dd`");
+    let large = "shop.large";
+    let odd = "shop.o'dd`";
     assert_eq!(
         different(&[running.compare(&whole).await.unwrap()]),
         [large, odd, "shop.t"]

@@ -36,7 +36,8 @@ pub(crate) fn member(bed: &Bed, name: &str, role: MysqlRole) -> Member {
     };
     let paths = MysqlPaths::new(&bed.root().join(name), &host.account).unwrap();
     paths.prepare(&host.account).unwrap();
-    let (server, client) = (bed.certificate("shop"), bed.certificate("rdsrepladmin"));
+    let server = bed.certificate("shop");
+    let client = bed.certificate("rdsrepladmin");
     paths.write_tls(&host.account, &server, &client).unwrap();
     let parameters = [
         ("innodb_buffer_pool_size", "33554432"),

@@ -95,7 +95,8 @@ pub(super) async fn subscribe(
             .await?
             .is_empty()
         {
-            let (slot, fork) = (slot_name(&session).await?, literal(&wanted.fork.0));
+            let slot = slot_name(&session).await?;
+            let fork = literal(&wanted.fork.0);
             let demotion = demotion(&session, &own).await?;
             session.run(&format!(
                 "SET statement_timeout = 0;

@@ -67,7 +67,8 @@ pub(super) async fn snapshot(
     server: &RunningPostgres,
     table: &TableSpec,
 ) -> Result<PendingChecksum, EngineError> {
-    let (session, name) = (Session::open(server, &table.database).await?, &table.name);
+    let session = Session::open(server, &table.database).await?;
+    let name = &table.name;
     let unpopulated = "SELECT FROM pg_class WHERE oid = $1::text::regclass AND NOT relispopulated";
     if table.kind == TableKind::MaterializedView
         && !session.rows(unpopulated, &[name]).await?.is_empty()

@@ -97,7 +97,8 @@ async fn fetch(
     for name in missing {
         let read = tokio::time::timeout(FILE_TIMEOUT, session.query_one(READ, &[&name])).await;
         let bytes: Vec<u8> = get(&read.map_err(late)?.map_err(sql_error(DOING))?, 0)?;
-        let (file, account) = (folder.join(name), account.clone());
+        let file = folder.join(name);
+        let account = account.clone();
         let written = tokio::task::spawn_blocking(move || {
             durable::write_whole(&file, &bytes, 0o600, &account)
         });

@@ -13,7 +13,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineAccount, EngineError, View, durable};
+use quorate_engines::{EngineAccount, EngineError, MountView, durable};
 
 use crate::discover::PostgresInstall;
 
@@ -25,7 +25,7 @@ const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib"
 /// Where `pg_upgrade` finds the earlier version's programs, and what it has to see for that.
 pub(super) struct OldPrograms {
     pub(super) bin: PathBuf,
-    pub(super) view: View,
+    pub(super) view: MountView,
 }
 
 impl OldPrograms {
@@ -142,11 +142,14 @@ fn interpreter(program: &[u8]) -> Option<PathBuf> {
     if !program.starts_with(b"\x7fELF\x02\x01") {
         return None;
     }
-    let (table, size, count) = (place(32)?, number(54, 2)?, number(56, 2)?);
+    let table = place(32)?;
+    let size = number(54, 2)?;
+    let count = number(56, 2)?;
     let size = usize::try_from(size).ok()?;
     let mut headers = (0..usize::try_from(count).ok()?).map(|i| table.saturating_add(i * size));
     let header = headers.find(|at| number(*at, 4) == Some(PT_INTERP))?;
-    let (from, bytes) = (place(header + 8)?, place(header + 32)?);
+    let from = place(header + 8)?;
+    let bytes = place(header + 32)?;
     let text = program.get(from..from.checked_add(bytes)?)?;
     let text = std::str::from_utf8(text).ok()?;
     Some(PathBuf::from(text.trim_end_matches('\0')))

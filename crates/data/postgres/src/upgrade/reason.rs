@@ -75,7 +75,7 @@ mod tests {
         let told = refusal(said, |_| None);
         assert_eq!(told, "The source cluster contains prepared transactions");
         assert_eq!(refusal(&said.replace("fatal", ""), |_| None), told);
-        assert_eq!(refusal(" no room\n", |_| None), "no room");
+        assert_eq!(refusal(" no space\n", |_| None), "no space");
     }
 
     #[test]

@@ -153,10 +153,12 @@ impl PostgresUpgrade {
         locked: &MemberPaths,
         tool: impl FnOnce(&Path) -> Vec<OsString>,
     ) -> Result<(), EngineError> {
-        let (paths, place) = (&self.paths, &self.place);
+        let paths = &self.paths;
+        let place = &self.place;
         let [folder, socket] = paths.folder().shown();
         let shown = [folder, socket, place.socket(), &self.new.modules];
-        let (old, new) = (&self.old.install, &self.new.install);
+        let old = &self.old.install;
+        let new = &self.new.install;
         let account = &self.new.account;
         let mut programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
         // PostgreSQL takes a server that it cannot signal for dead, and would start a second one on its data.

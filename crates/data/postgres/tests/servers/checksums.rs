@@ -21,7 +21,8 @@ async fn postgres_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotati
     assert_eq!((unchanged.different.len(), unchanged.left_out), (0, 0));
 
     sql(r#"UPDATE large SET r = '' WHERE n IN (1, 30000); UPDATE "o'dd"" r" SET r = NULL"#);
-    let (large, odd) = ("orders.public.large", r#"orders.public."o'dd"" r""#);
+    let large = "orders.public.large";
+    let odd = r#"orders.public."o'dd"" r""#;
     assert_eq!(
         different(&[running.compare(&whole).await.unwrap()]),
         [odd, large]

@@ -152,7 +152,7 @@ async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_function_of_a_users_runs_with_a_superusers_rights() {
+async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
     let bed = Bed::new();
     let (member, running) = bed.primary("m1").await;
     let ca = bed.ca();
@@ -189,7 +189,7 @@ async fn no_function_of_a_users_runs_with_a_superusers_rights() {
 
 /// pg_partman has tables; pg_repack a trigger that takes its owner's rights and runs what its arguments say.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_extension_brings_is_its_creators_and_lends_nobody_rights() {
+async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions() {
     let bed = Bed::new();
     let (member, _running) = bed.primary("m1").await;
     let ca = bed.ca();

@@ -67,7 +67,8 @@ async fn a_commit_waits_while_the_standby_hangs(
     let admin = primary.admin().await.unwrap();
     // The standby hangs: a commit waits, and is not cancelled meanwhile.
     second.signal_all(nix::sys::signal::Signal::SIGSTOP);
-    let (port, authority) = (first.port, ca.to_path_buf());
+    let port = first.port;
+    let authority = ca.to_path_buf();
     let writer =
         tokio::task::spawn_blocking(move || psql(port, &authority, "INSERT INTO t VALUES (2)"));
     let waiter = loop {
@@ -208,14 +209,14 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
 }
 
 async fn lag_when(follower: &RunningPostgres, fits: impl Fn(&FollowerLag) -> bool) -> FollowerLag {
-    let mut looks = tokio::time::interval(Duration::from_millis(20));
-    let began = looks.tick().await;
+    let mut polls = tokio::time::interval(Duration::from_millis(20));
+    let began = polls.tick().await;
     loop {
         let lag = follower.follower_lag().await.unwrap().unwrap();
         if fits(&lag) {
             return lag;
         }
-        assert!(looks.tick().await < began + READY, "{lag:?}");
+        assert!(polls.tick().await < began + READY, "{lag:?}");
     }
 }
 

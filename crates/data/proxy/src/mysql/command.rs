@@ -29,7 +29,8 @@ pub(super) struct Command {
 
 impl Command {
     pub(super) fn parse(mut packet: BytesMut, statements: &Statements) -> Result<Command> {
-        let (code, mut argument) = (Fields(&packet).byte()?, packet.split_off(1));
+        let code = Fields(&packet).byte()?;
+        let mut argument = packet.split_off(1);
         let statement = match code {
             com::EXECUTE | com::LONG_DATA | com::RESET | com::FETCH => {
                 let id = statements.resolve(Fields(&argument).u32_le()?);
@@ -221,7 +222,8 @@ async fn relay(
     statements: &mut Statements,
     idle_max: Duration,
 ) -> Result<Response> {
-    let (server, mut response) = (&mut connection.peer, Response::to(command.code));
+    let server = &mut connection.peer;
+    let mut response = Response::to(command.code);
     server.flush().await?;
     while response.next != Next::Nothing {
         let mut packet = tokio::select! {

@@ -51,12 +51,11 @@ impl Connection {
 
     /// The second half of `call`, for commands that were sent together.
     pub(super) async fn response_to(&mut self, command: u8) -> Result<BytesMut> {
-        let (mut response, mut kept) = (Response::to(command), BytesMut::new());
+        let mut response = Response::to(command);
+        let mut kept = BytesMut::new();
         while response.next != Next::Nothing {
-            let (kind, packet) = (
-                response.next,
-                read(&mut self.peer, MESSAGE_BYTES_MAX).await?,
-            );
+            let kind = response.next;
+            let packet = read(&mut self.peer, MESSAGE_BYTES_MAX).await?;
             error_in(&packet).map_or(Ok(()), Err)?;
             response.feed(&packet)?;
             if matches!(kind, Next::Row | Next::Prepared) && !is_eof(&packet) {
@@ -180,9 +179,12 @@ impl Server for Connection {
         let greeting = read(&mut peer, LOGIN_BYTES_MAX).await?;
         error_in(&greeting).map_or(Ok(()), Err)?;
         let mut fields = Fields(&greeting);
-        let (_protocol, version, thread_id) =
-            (fields.byte()?, text(fields.string()?), fields.u32_le()?);
-        let (head, _capabilities, tail) = (fields.bytes(8)?, fields.bytes(19)?, fields.string()?);
+        let _protocol = fields.byte()?;
+        let version = text(fields.string()?);
+        let thread_id = fields.u32_le()?;
+        let head = fields.bytes(8)?;
+        let _capabilities = fields.bytes(19)?;
+        let tail = fields.string()?;
         let plugin = if fields.0.starts_with(SHA2) {
             SHA2
         } else {

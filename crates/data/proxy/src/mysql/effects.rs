@@ -38,7 +38,8 @@ impl Effects {
         let mut effects = Effects::default();
         let has_at_sign = sql.contains(&b'@');
         let mut lexer = Lexer::new(sql, Protocol::Mysql);
-        let (mut previous, mut buffer) = (END, WordBuffer::default());
+        let mut previous = END;
+        let mut buffer = WordBuffer::default();
         while let Some(token) = lexer.next() {
             let word = token.lower(&mut buffer);
             if previous == END && token != END {

@@ -72,12 +72,14 @@ pub(super) struct Claim {
 
 impl Claim {
     pub(super) fn parse(packet: &[u8]) -> Result<Claim> {
-        let (flags, mut fields) = (flags_of(packet)?, Fields(packet));
+        let flags = flags_of(packet)?;
+        let mut fields = Fields(packet);
         if !flags.contains(Flags::CLIENT_PROTOCOL_41) {
             return Err(Failure::Unsupported("this version of the protocol"));
         }
         let options = options(flags, fields.bytes(32)?[8]);
-        let (user, proof) = (text(fields.string()?), fields.encoded_bytes()?.to_vec());
+        let user = text(fields.string()?);
+        let proof = fields.encoded_bytes()?.to_vec();
         let mut optional = |flag| {
             if flags.contains(flag) && !fields.0.is_empty() {
                 fields.string().map(Some)
@@ -104,11 +106,9 @@ impl Claim {
 
     pub(super) fn parse_change(argument: &[u8], before: &Login) -> Result<Claim> {
         let mut fields = Fields(argument);
-        let (user, proof, database) = (
-            text(fields.string()?),
-            fields.encoded_bytes()?.to_vec(),
-            fields.string()?.to_vec(),
-        );
+        let user = text(fields.string()?);
+        let proof = fields.encoded_bytes()?.to_vec();
+        let database = fields.string()?.to_vec();
         let options = match fields.u16_le().map(u8::try_from) {
             Ok(Ok(collation)) => options(flags_of(&before.options)?, collation),
             _ => before.options.clone(),
@@ -159,10 +159,8 @@ impl Handshake {
             | Flags::CLIENT_CONNECT_ATTRS;
         // MariaDB's drivers recognise it by the lack of this flag.
         flags.set(Flags::CLIENT_LONG_PASSWORD, self.plugin() == SHA2);
-        let (flags, status) = (
-            flags.bits().to_le_bytes(),
-            StatusFlags::SERVER_STATUS_AUTOCOMMIT.bits().to_le_bytes(),
-        );
+        let flags = flags.bits().to_le_bytes();
+        let status = StatusFlags::SERVER_STATUS_AUTOCOMMIT.bits().to_le_bytes();
         #[rustfmt::skip]
         let greeting: [&[u8]; 16] = [
             &[10], self.version.as_bytes(), &[0], &id.to_le_bytes(), &self.nonce[..8], &[0], &flags[..2], &[UTF8MB4], &status,

@@ -36,7 +36,8 @@ pub(super) mod com {
 
 /// Takes the first packet of the input, once all its frames are there.
 pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>> {
-    let (input, mut end) = (&mut peer.buffers.input, 0);
+    let input = &mut peer.buffers.input;
+    let mut end = 0;
     loop {
         let Some(&[low, middle, high, sequence]) = input.get(end..end + 4) else {
             return Ok(None);
@@ -53,7 +54,8 @@ pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>
     if input.len() < end {
         return Ok(None);
     }
-    let (mut frames, mut packet) = (input.split_to(end), BytesMut::new());
+    let mut frames = input.split_to(end);
+    let mut packet = BytesMut::new();
     while !frames.is_empty() {
         frames.advance(4);
         packet.unsplit(frames.split_to(frames.len().min(FRAME_BYTES_MAX)));

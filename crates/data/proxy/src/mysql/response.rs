@@ -73,8 +73,9 @@ impl Response {
             (Next::Column, _) if is_eof(packet) => Next::Row,
             (Next::Row, _) if is_eof(packet) => self.end(packet)?,
             (Next::Prepared, _) => {
-                let (_id, columns, parameters) =
-                    (fields.u32_le()?, fields.u16_le()?, fields.u16_le()?);
+                let _id = fields.u32_le()?;
+                let columns = fields.u16_le()?;
+                let parameters = fields.u16_le()?;
                 let with_eof = |count: u16| usize::from(count) + usize::from(count > 0);
                 packets(with_eof(columns) + with_eof(parameters))
             }

@@ -135,12 +135,11 @@ impl Session<'_> {
                 continue;
             };
             held.lease.set_pin(held.pin);
-            let (is_busy, mut server) = (held.is_busy(), held.lease.server.clone());
+            let is_busy = held.is_busy();
+            let mut server = held.lease.server.clone();
             let is_free = !is_busy && held.pin.is_none();
-            let (pool, yields) = (
-                self.shared.pool(self.client.role),
-                is_free && !held.has_warnings,
-            );
+            let pool = self.shared.pool(self.client.role);
+            let yields = is_free && !held.has_warnings;
             if yields && pool.has_waiters() {
                 self.release().await;
                 continue;
@@ -222,7 +221,8 @@ impl Session<'_> {
                 .await?;
             let is_continued =
                 lease.previous == Some(std::mem::replace(&mut self.last_lease, lease.number));
-            let (mut server, connection) = (lease.server.clone(), lease.connection());
+            let mut server = lease.server.clone();
+            let connection = lease.connection();
             if !is_continued
                 && (std::mem::replace(&mut connection.is_used, true)
                     || !self.variables.is_empty()

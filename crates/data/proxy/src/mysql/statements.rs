@@ -137,11 +137,9 @@ impl Connection {
 /// A new statement's id and number of parameters.
 pub(super) fn parse_prepared(packet: &[u8]) -> Result<(u32, usize)> {
     let mut fields = Fields(packet);
-    let (_ok, id, _columns, parameters) = (
-        fields.byte()?,
-        fields.u32_le()?,
-        fields.u16_le()?,
-        fields.u16_le()?,
-    );
+    let _ok = fields.byte()?;
+    let id = fields.u32_le()?;
+    let _columns = fields.u16_le()?;
+    let parameters = fields.u16_le()?;
     Ok((id, parameters.into()))
 }

@@ -64,7 +64,8 @@ fn variables_follow_and_other_state_pins() {
 
 #[test]
 fn an_execution_without_types_gets_the_last_ones() {
-    let (mut statements, head) = (with_one_parameter(), &[1, 0, 0, 0, 0, 1, 0, 0, 0, 0][..]);
+    let mut statements = with_one_parameter();
+    let head = &[1, 0, 0, 0, 0, 1, 0, 0, 0, 0][..];
     statements
         .with_types(&[head, &[1, 8, 0, 5]].concat())
         .unwrap();
@@ -77,7 +78,8 @@ fn an_execution_without_types_gets_the_last_ones() {
 #[test]
 fn packets_survive_framing_at_its_boundary() {
     for length in [0, 0xff_fffe, 0xff_ffff, 0x100_0000] {
-        let (mut peer, packet) = (Peer::new(tokio::io::empty()), vec![7; length]);
+        let mut peer = Peer::new(tokio::io::empty());
+        let packet = vec![7; length];
         put(&mut peer, &packet);
         peer.buffers.input = peer.buffers.output.split();
         assert!(take(&mut peer, length).is_err());
@@ -99,7 +101,8 @@ proptest! {
 
     #[test]
     fn any_packet_is_read_or_refused(command in 0_u8..32, packets in vec(vec(prop_oneof![0_u8..3, 0x16_u8..0x1d, 0xfb_u8..], 0..48), 0..6)) {
-        let (mut response, mut statements) = (Response::to(command), with_one_parameter());
+        let mut response = Response::to(command);
+        let mut statements = with_one_parameter();
         for packet in &packets {
             prop_assert!(response.feed(packet).is_err() || response.next != Next::Packets(0));
             for claim in [Claim::parse(packet), Claim::parse_change(packet, &Default::default())].into_iter().flatten() {

@@ -156,7 +156,8 @@ impl<C: Pooled> Lease<C> {
 
 impl<C: Pooled> Drop for Lease<C> {
     fn drop(&mut self) {
-        let (mut state, server) = (self.pool.state(), self.server.address);
+        let mut state = self.pool.state();
+        let server = self.server.address;
         state.lent.entry(server).and_modify(|count| *count -= 1);
         state.connecting -= usize::from(self.connection.is_none());
         state.usage.pinned -= usize::from(self.is_pinned);

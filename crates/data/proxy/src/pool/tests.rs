@@ -64,7 +64,8 @@ fn full() -> (Arc<Pool<Fake>>, Lease<Fake>) {
 fn waiters_get_the_connection_in_order_and_those_who_left_are_skipped() {
     let ((pool, lease), app) = (full(), login("app"));
     assert!(granted(pin!(pool.lend(&app))).is_none());
-    let (mut first, mut second) = (pin!(pool.lend(&app)), pin!(pool.lend(&app)));
+    let mut first = pin!(pool.lend(&app));
+    let mut second = pin!(pool.lend(&app));
     assert!(granted(first.as_mut()).is_none() && granted(second.as_mut()).is_none());
     lease.release();
     assert!(granted(second.as_mut()).is_none());

@@ -121,8 +121,10 @@ impl Server for Connection {
             b'Q',
             &[init_query.as_bytes(), b"\n;SHOW max_connections\0"],
         );
-        let (mut greeting, mut cancel_key, mut last_row, mut readies) =
-            (BytesMut::new(), Bytes::new(), Bytes::new(), 0);
+        let mut greeting = BytesMut::new();
+        let mut cancel_key = Bytes::new();
+        let mut last_row = Bytes::new();
+        let mut readies = 0;
         // One ReadyForQuery ends the login, and one the query.
         while readies < 2 {
             match read(&mut peer).await? {
@@ -161,7 +163,8 @@ async fn authenticate(peer: &mut Peer, user: &str, password: &[u8]) -> Result<()
     let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
     loop {
         let (tag, body) = read(peer).await?;
-        let (mut fields, output) = (Fields(&body), &mut peer.buffers.output);
+        let mut fields = Fields(&body);
+        let output = &mut peer.buffers.output;
         match (tag, fields.u32_be()?) {
             (b'E', _) => return Err(server_error(&body)),
             (b'N', _) => {}

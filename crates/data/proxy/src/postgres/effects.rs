@@ -44,7 +44,9 @@ impl Effects {
     }
 
     fn scan(&mut self, mut lexer: Lexer<'_>, is_block: bool) {
-        let (mut previous, mut first, mut buffer) = (END, END, WordBuffer::default());
+        let mut previous = END;
+        let mut first = END;
+        let mut buffer = WordBuffer::default();
         while let Some(token) = lexer.next() {
             let word = token.lower(&mut buffer);
             if token != END && (previous == END || (is_block && word == b"set")) {

@@ -89,7 +89,8 @@ pub(super) fn parse_startup(
     if version >> 16 != 3 {
         return Err(Failure::Unsupported("this version of the protocol"));
     }
-    let (mut parameters, mut extensions) = (BTreeMap::new(), Vec::new());
+    let mut parameters = BTreeMap::new();
+    let mut extensions = Vec::new();
     while let name @ [_, ..] = fields.string()? {
         let value = fields.string()?;
         if name.starts_with(b"_pq_.") {
@@ -113,11 +114,9 @@ pub(super) fn parse_startup(
     if !matches!(take("replication"), b"" | b"0" | b"false" | b"off" | b"no") {
         return Err(Failure::Unsupported("replication connections"));
     }
-    let (user, database, application) = (
-        text(take("user")),
-        take("database").to_vec(),
-        text(take("application_name")),
-    );
+    let user = text(take("user"));
+    let database = take("database").to_vec();
+    let application = text(take("application_name"));
     let options = parameters
         .into_iter()
         .flat_map(|(name, value)| [name, b"\0", value, b"\0"].concat())
@@ -161,8 +160,10 @@ async fn authenticate(shared: &Shared<Connection>, peer: &mut Peer, user: &str) 
         }
         PasswordMethod::Default => {
             let first = challenge(peer, auth::SASL, b"SCRAM-SHA-256\0\0").await?;
-            let (mut fields, keys) = (Fields(&first), &shared.cache.keys);
-            let (_mechanism, _length) = (fields.string()?, fields.u32_be()?);
+            let mut fields = Fields(&first);
+            let keys = &shared.cache.keys;
+            let _mechanism = fields.string()?;
+            let _length = fields.u32_be()?;
             let exchange = Exchange::begin(keys, &text(fields.0))?;
             let last =
                 text(&challenge(peer, auth::SASL_CONTINUE, exchange.challenge.as_bytes()).await?);

@@ -91,7 +91,8 @@ pub(super) fn server_error(body: &[u8]) -> Failure {
 
 /// The columns of a DataRow that has no NULL.
 pub(super) fn columns<const N: usize>(body: &[u8]) -> Result<[&[u8]; N]> {
-    let (mut fields, mut columns) = (Fields(body), [&[][..]; N]);
+    let mut fields = Fields(body);
+    let mut columns = [&[][..]; N];
     fields.bytes(2)?;
     for column in &mut columns {
         let length = fields.u32_be()?;

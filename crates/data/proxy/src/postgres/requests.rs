@@ -59,7 +59,8 @@ impl Attached<'_> {
             }
             // The server has no statement of this name, and confirms the Close all the same.
             b'C' => {
-                let (is_statement, name) = (fields.byte()? == b'S', fields.string()?);
+                let is_statement = fields.byte()? == b'S';
+                let name = fields.string()?;
                 let closed = is_statement
                     .then(|| self.session.statements.remove(name))
                     .flatten();
@@ -171,7 +172,8 @@ impl Attached<'_> {
 
     /// Notes a statement that is about to run.
     fn note(&mut self, effects: &Effects, output: &mut BytesMut) {
-        let (progress, session) = (&mut *self.progress, &mut *self.session);
+        let progress = &mut *self.progress;
+        let session = &mut *self.session;
         progress.in_block = (progress.in_block || effects.begins) && !effects.ends;
         progress.may_commit |= !progress.in_block;
         progress.renews_pool |= effects.renews_pool;

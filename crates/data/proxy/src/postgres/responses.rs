@@ -77,7 +77,8 @@ impl Attached<'_> {
 
     /// Undoes the messages that failed, or that the server skipped after an error.
     fn on_ready(&mut self, in_transaction: bool) -> Result<()> {
-        let (progress, statements) = (&mut *self.progress, &mut self.session.statements);
+        let progress = &mut *self.progress;
+        let statements = &mut self.session.statements;
         let end = progress
             .due
             .iter()

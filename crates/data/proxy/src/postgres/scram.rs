@@ -35,10 +35,8 @@ impl Keys {
             return *key;
         }
         // As PostgreSQL does, a password that SASLprep refuses is used as it is.
-        let (normal, mut key) = (
-            stringprep::saslprep(password).unwrap_or(password.into()),
-            [0; 32],
-        );
+        let normal = stringprep::saslprep(password).unwrap_or(password.into());
+        let mut key = [0; 32];
         pbkdf2::derive(
             pbkdf2::PBKDF2_HMAC_SHA256,
             ITERATIONS,

@@ -51,7 +51,8 @@ pub(super) async fn serve(
         let is_continued = lease.previous.is_none_or(|previous| previous == last_lease);
         last_lease = lease.number;
         client.attach((lease.server.address, lease.connection().cancel_key.clone()));
-        let (mut progress, connection) = (Progress::default(), lease.connection());
+        let mut progress = Progress::default();
+        let connection = lease.connection();
         Attached {
             session: &mut session,
             server: &mut connection.state,
@@ -161,10 +162,12 @@ async fn run(
     session: &mut Session,
     progress: &mut Progress,
 ) -> Result<Phase> {
-    let (mut server, idle_max) = (lease.server.clone(), shared.config().idle_client_timeout);
+    let mut server = lease.server.clone();
+    let idle_max = shared.config().idle_client_timeout;
     let mut pin_deadline = None;
     loop {
-        let (standing, connection) = (server.standing(), lease.connection());
+        let standing = server.standing();
+        let connection = lease.connection();
         if standing == Standing::Gone {
             return Ok(Phase::Running);
         }

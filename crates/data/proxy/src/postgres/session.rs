@@ -182,7 +182,8 @@ pub(super) struct Attached<'a> {
 impl Attached<'_> {
     /// `is_continued` says that the connection is new, or that neither has had another lease since their last one together.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
-        let (server, settings) = (&mut *self.server, &self.session.settings);
+        let server = &mut *self.server;
+        let settings = &self.session.settings;
         let has_same_settings = server.settings.as_ref() == Some(settings);
         // Any query of another client may have left state: a view can call a function.
         if has_same_settings && is_continued {

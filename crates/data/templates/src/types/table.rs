@@ -226,9 +226,9 @@ impl ResourceType {
     pub fn name_for(&self, properties: &Value, stem: &str, suffix: &str) -> String {
         let mut name = text(&properties[&self.name]);
         if name.is_empty() {
-            let room = self.name_max.unwrap_or(63) - suffix.len() - 1;
+            let space = self.name_max.unwrap_or(63) - suffix.len() - 1;
             name = Vec::from_iter(
-                format!("{stem:.room$}-{suffix}")
+                format!("{stem:.space$}-{suffix}")
                     .split('-')
                     .filter(|word| !word.is_empty()),
             )

@@ -112,7 +112,8 @@ impl State {
         if from >= to {
             return Ok(());
         }
-        let (block, inside) = (from / self.page_bytes, from % self.page_bytes);
+        let block = from / self.page_bytes;
+        let inside = from % self.page_bytes;
         if let Some((page, _)) = self.inode(ino)?.extents.find(block) {
             let len = usize::try_from(to - from).expect("pages are small");
             let inside = usize::try_from(inside).expect("pages are small");

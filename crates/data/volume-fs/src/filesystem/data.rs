@@ -99,7 +99,8 @@ impl FileSystem {
             state.write_data(unit, ino.0, offset, data, now)?;
             if let Some(thread) = thread {
                 let range = (offset, end);
-                let (holds, now) = (&mut state.holds, Instant::now());
+                let holds = &mut state.holds;
+                let now = Instant::now();
                 holds.written(ino.0, range, thread, page_bytes, now);
             }
             Ok(())
@@ -170,7 +171,8 @@ impl State {
         if inode.folder.is_some() {
             return Err(FsError::IsFolder);
         }
-        let (first, last) = (offset / page_bytes, (end - 1) / page_bytes);
+        let first = offset / page_bytes;
+        let last = (end - 1) / page_bytes;
         let fresh = self.map_holes(unit, ino, first, last + 1)?;
         let is_fresh = |block| {
             fresh
@@ -182,8 +184,10 @@ impl State {
         while block <= last {
             let (page, left) = extents.find(block).expect("all blocks have pages");
             for step in 0..left.min(last + 1 - block) {
-                let (from, to) = ((block + step) * page_bytes, (block + step + 1) * page_bytes);
-                let (from, to) = (from.max(offset), to.min(end));
+                let from = (block + step) * page_bytes;
+                let to = (block + step + 1) * page_bytes;
+                let from = from.max(offset);
+                let to = to.min(end);
                 let small = |n: u64| usize::try_from(n).expect("within the write");
                 let piece = data.slice(small(from - offset)..small(to - offset));
                 // A page that was free reads as zeros.

@@ -204,7 +204,8 @@ impl FileSystem {
         how: RenameHow,
     ) -> Result<(), FsError> {
         self.shared.change(|state, unit, now| {
-            let (from, to) = ((parent.0, name), (new_parent.0, new_name));
+            let from = (parent.0, name);
+            let to = (new_parent.0, new_name);
             state.rename(unit, from, to, how, now)
         })
     }

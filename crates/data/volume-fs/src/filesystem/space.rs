@@ -55,7 +55,8 @@ impl FileSystem {
                 return Err(FsError::Invalid);
             }
             let page_bytes = state.page_bytes;
-            let (first, last) = (offset / page_bytes, end.div_ceil(page_bytes));
+            let first = offset / page_bytes;
+            let last = end.div_ceil(page_bytes);
             let grows = match how {
                 AllocateHow::Grow => true,
                 AllocateHow::ZeroRange { grow } => grow,
@@ -118,7 +119,8 @@ impl State {
         keep: bool,
     ) -> Result<(), FsError> {
         let page_bytes = self.page_bytes;
-        let (whole, whole_end) = (from.div_ceil(page_bytes), to / page_bytes);
+        let whole = from.div_ceil(page_bytes);
+        let whole_end = to / page_bytes;
         if whole > whole_end {
             return self.zero(unit, ino, from, to);
         }

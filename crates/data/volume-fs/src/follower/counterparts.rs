@@ -48,7 +48,8 @@ impl Counterparts {
 
 /// The path, inode and kind of each shared file. A file with several names has no single counterpart.
 pub(super) fn shared_files(state: &State, sharing: &Sharing) -> Vec<(String, u64, FileKind)> {
-    let (mut files, mut folders) = (Vec::new(), vec![(String::new(), ROOT)]);
+    let mut files = Vec::new();
+    let mut folders = vec![(String::new(), ROOT)];
     while let Some((prefix, folder)) = folders.pop() {
         for (name, entry) in state.inodes[&folder]
             .folder
@@ -58,7 +59,8 @@ pub(super) fn shared_files(state: &State, sharing: &Sharing) -> Vec<(String, u64
             let Ok(name) = str::from_utf8(name) else {
                 continue;
             };
-            let (path, inode) = ([&prefix, name].concat(), &state.inodes[&entry.ino]);
+            let path = [&prefix, name].concat();
+            let inode = &state.inodes[&entry.ino];
             if inode.folder.is_some() {
                 folders.push((path + "/", entry.ino));
             } else if inode.is_file()

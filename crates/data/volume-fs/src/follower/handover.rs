@@ -76,11 +76,10 @@ impl Follower {
         let (mut ours, theirs) = (self.files.shared.lock_to_write()?, volume.shared.lock());
         let pages = volume.shared.pages.clone();
         let counterparts = Counterparts::find(&ours, &theirs, &self.sharing);
-        let (kept, written) = (
-            self.kept(&counterparts),
-            self.contents_to_write(&counterparts.all)?,
-        );
-        let (mut next, mut unit) = (load::empty(pages.as_ref(), Vec::new()), Unit::default());
+        let kept = self.kept(&counterparts);
+        let written = self.contents_to_write(&counterparts.all)?;
+        let mut next = load::empty(pages.as_ref(), Vec::new());
+        let mut unit = Unit::default();
         next.space = theirs.space.clone();
         superblock::write_head(&mut unit, pages.page_bytes());
         next.copy_files(&mut unit, &ours, &kept, &written)?;

@@ -153,7 +153,8 @@ impl Filesystem for Server {
         reply: ReplyEntry,
     ) {
         self.moved_on(request);
-        let (parent, name) = (ino(parent), name.as_bytes());
+        let parent = ino(parent);
+        let name = name.as_bytes();
         self.entry(
             reply,
             self.fs.make(parent, name, mode, rdev, self.owner(request)),
@@ -170,7 +171,8 @@ impl Filesystem for Server {
         reply: ReplyEntry,
     ) {
         self.moved_on(request);
-        let (parent, name) = (ino(parent), name.as_bytes());
+        let parent = ino(parent);
+        let name = name.as_bytes();
         self.entry(
             reply,
             self.fs.make_folder(parent, name, mode, self.owner(request)),
@@ -196,7 +198,8 @@ impl Filesystem for Server {
         reply: ReplyEntry,
     ) {
         self.moved_on(request);
-        let (parent, name) = (ino(parent), name.as_bytes());
+        let parent = ino(parent);
+        let name = name.as_bytes();
         let target = target.as_os_str().as_bytes();
         self.entry(
             reply,
@@ -264,11 +267,13 @@ impl Filesystem for Server {
         reply: ReplyCreate,
     ) {
         self.moved_on(request);
-        let (parent, name) = (ino(parent), name.as_bytes());
+        let parent = ino(parent);
+        let name = name.as_bytes();
         let made = self.fs.make(parent, name, mode, 0, self.owner(request));
         match made {
             Ok(attributes) => {
-                let (ttl, attr) = (&self.cached_for, self.attr(&attributes));
+                let ttl = &self.cached_for;
+                let attr = self.attr(&attributes);
                 let flags = if self.direct {
                     DIRECT
                 } else {
@@ -394,7 +399,8 @@ impl Filesystem for Server {
     ) {
         self.moved_on(request);
         let listed = self.fs.list(ino(number), offset, true, |name, at, found| {
-            let (name, ttl) = (OsStr::from_bytes(name), &self.cached_for);
+            let name = OsStr::from_bytes(name);
+            let ttl = &self.cached_for;
             reply.add(
                 INodeNo(found.ino.0),
                 at,
@@ -414,7 +420,8 @@ impl Filesystem for Server {
         let statistics = self.fs.statistics();
         let page_bytes = u32::try_from(statistics.page_bytes).expect("pages are small");
         let free = statistics.pages_max - statistics.pages_used;
-        let (blocks, inodes) = (statistics.pages_max, statistics.inodes);
+        let blocks = statistics.pages_max;
+        let inodes = statistics.inodes;
         reply.statfs(
             blocks,
             free,

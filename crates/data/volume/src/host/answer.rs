@@ -121,7 +121,7 @@ impl SegmentHost {
     }
 
     pub(super) async fn read(self: Arc<Self>, from: ReadFrom) -> Result<PagesRead, String> {
-        let cell = match self.keeper(&from.segment) {
+        let cell = match self.page_holder(&from.segment) {
             Ok(cell) => cell,
             Err(e) => return Ok(Err(e)),
         };
@@ -161,7 +161,8 @@ impl SegmentHost {
         pages: Vec<PageId>,
         at: Lsn,
     ) -> (Vec<Bytes>, Option<StoreError>) {
-        let (store, segment) = (self.store.clone(), cell.id.clone());
+        let store = self.store.clone();
+        let segment = cell.id.clone();
         let reading = tokio::task::spawn_blocking(move || {
             let mut read = Vec::with_capacity(pages.len());
             for page in pages {

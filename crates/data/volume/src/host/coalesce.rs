@@ -12,11 +12,11 @@ use crate::protocol::{Lsn, PageId, PagesDuty, SegmentId, Stored};
 use crate::store::{Keep, StoreError};
 
 /// Time between two looks at what may be coalesced.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Bytes of a segment's records from which they become pages.
 const COALESCE_BYTES: u64 = 16 << 20;
 /// Looks after which a segment's records become pages however few they are.
-const LOOKS_UNTIL_ALL: u64 = 60;
+const POLLS_UNTIL_ALL: u64 = 60;
 /// Looks between the turns of two copies of a group.
 const TURNS_APART: u64 = 10;
 /// Pages that are looked over for damage with each look.
@@ -28,24 +28,24 @@ const FOLDED_PAGES: usize = 1_024;
 
 /// By how many looks a segment's turn comes before another one's: the nodes of a region may have been started together.
 fn turn_of(segment: &SegmentId) -> u64 {
-    (u64::from(segment.copy) * TURNS_APART + u64::from(segment.group.0)) % LOOKS_UNTIL_ALL
+    (u64::from(segment.copy) * TURNS_APART + u64::from(segment.group.0)) % POLLS_UNTIL_ALL
 }
 
 impl SegmentHost {
     /// Turns records into pages and looks pages over, for ever.
     pub fn run_upkeep(self: Arc<Self>) -> Boxed<'static, ()> {
         Box::pin(async move {
-            let mut looks = 0_u64;
+            let mut polls = 0_u64;
             let mut scrubbed: Option<(usize, PageId)> = None;
             let mut folded = BTreeMap::new();
             loop {
-                tokio::time::sleep(LOOK_EVERY).await;
-                looks += 1;
+                tokio::time::sleep(POLL_EVERY).await;
+                polls += 1;
                 let begun = Instant::now();
                 for cell in self.cells() {
                     let usage = self.store.usage(&cell.id);
                     let waiting = usage.map_or(0, |usage| usage.waiting_bytes);
-                    let is_turn = (looks + turn_of(&cell.id)).is_multiple_of(LOOKS_UNTIL_ALL);
+                    let is_turn = (polls + turn_of(&cell.id)).is_multiple_of(POLLS_UNTIL_ALL);
                     let is_due = waiting >= COALESCE_BYTES || is_turn;
                     let relies = matches!(self.pages_duty(&cell.id), PagesDuty::RelyOn(_));
                     if is_due || relies {
@@ -89,8 +89,8 @@ impl SegmentHost {
         let _rebasing = cell.rebasing.lock().await;
         match self.pages_duty(&cell.id) {
             PagesDuty::Coalesce => self.coalesce_own(cell).await,
-            PagesDuty::RelyOn(keeper) => {
-                if let Err(e) = self.rely_on(cell, keeper).await {
+            PagesDuty::RelyOn(page_holder) => {
+                if let Err(e) = self.rely_on(cell, page_holder).await {
                     tracing::error!(segment = %cell.id, error = %e, "records that are in pages could not be dropped");
                 }
             }
@@ -131,7 +131,8 @@ impl SegmentHost {
         if let Err(e) = self.store.synced(handed).await {
             return tracing::error!(segment = %cell.id, error = %e, "records could not be coalesced into pages");
         }
-        let (store, segment) = (self.store.clone(), cell.id.clone());
+        let store = self.store.clone();
+        let segment = cell.id.clone();
         let keep = Keep {
             from: up_to,
             points,
@@ -152,14 +153,16 @@ impl SegmentHost {
 
     /// Takes back some of the pages that segments shared with others that are gone; where to go on in which segment.
     async fn fold(&self, from: BTreeMap<SegmentId, PageId>) -> BTreeMap<SegmentId, PageId> {
-        let (mut next, foldable) = (BTreeMap::new(), self.store.foldable());
+        let mut next = BTreeMap::new();
+        let foldable = self.store.foldable();
         for cell in self
             .cells()
             .into_iter()
             .filter(|cell| foldable.contains(&cell.id))
         {
             let page = from.get(&cell.id).copied().unwrap_or_default();
-            let (store, segment) = (self.store.clone(), cell.id.clone());
+            let store = self.store.clone();
+            let segment = cell.id.clone();
             let folding =
                 tokio::task::spawn_blocking(move || store.fold(&segment, page, FOLDED_PAGES));
             match folding.await.expect("folding does not panic") {
@@ -183,10 +186,11 @@ impl SegmentHost {
         let cells = self.cells();
         let (index, page) = from.unwrap_or((0, PageId(0)));
         let cell = cells.get(index)?;
-        let (store, segment) = (self.store.clone(), cell.id.clone());
-        let looked =
+        let store = self.store.clone();
+        let segment = cell.id.clone();
+        let polled =
             tokio::task::spawn_blocking(move || store.scrub(&segment, page, SCRUBBED_PAGES));
-        match looked.await.expect("scrubbing does not panic") {
+        match polled.await.expect("scrubbing does not panic") {
             Ok((bad, next)) => {
                 for (page, version) in bad {
                     if let Err(e) = self.mend(cell, page, version).await {

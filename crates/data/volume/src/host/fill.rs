@@ -10,7 +10,7 @@ use crate::calls::{
 use crate::host::cell::{Cell, disk};
 use crate::host::segment_host::SegmentHost;
 use crate::layout::Place;
-use crate::protocol::{Complete, History, Lsn, PageId, PagesDuty, Pull, SegmentId, Stored};
+use crate::protocol::{Complete, CutHistory, Lsn, PageId, PagesDuty, Pull, SegmentId, Stored};
 
 /// Longest wait for a peer's answer.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -84,11 +84,13 @@ impl SegmentHost {
                 return Err(SegmentError::Disk(why));
             }
             let count = copied.pages.len() as u64;
-            let (next, base) = (copied.next, copied.base);
+            let next = copied.next;
+            let base = copied.base;
             if first {
                 self.learn_from_peer(cell, peer, place, base).await?;
             }
-            let (store, segment) = (self.store.clone(), cell.id.clone());
+            let store = self.store.clone();
+            let segment = cell.id.clone();
             let put = tokio::task::spawn_blocking(move || {
                 if first {
                     store.clear_pages(&segment)?;
@@ -148,7 +150,7 @@ impl SegmentHost {
     pub(super) async fn learn(
         &self,
         cell: &Arc<Cell>,
-        history: Option<&History>,
+        history: Option<&CutHistory>,
         complete: Complete,
     ) -> Result<(), SegmentError> {
         let handed = {
@@ -170,7 +172,7 @@ impl SegmentHost {
     }
 
     async fn pages_for(&self, from: CopyFrom) -> Copied {
-        let cell = self.keeper(&from.segment)?;
+        let cell = self.page_holder(&from.segment)?;
         cell.lock().pin();
         let _hurry = self.store.hurry();
         // Pages are as of the base only between two rounds of coalescing.
@@ -180,7 +182,8 @@ impl SegmentHost {
             let core = state.sound()?;
             (core.base(), core.complete())
         };
-        let (store, segment) = (self.store.clone(), cell.id.clone());
+        let store = self.store.clone();
+        let segment = cell.id.clone();
         let pages =
             tokio::task::spawn_blocking(move || store.pages(&segment, from.from, COPIED_BYTES_MAX));
         let pages = pages.await.expect("reading pages does not panic");

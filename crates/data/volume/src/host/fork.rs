@@ -4,7 +4,7 @@ use crate::calls::{HoldAt, Keeps, SegmentError};
 use crate::host::cell::{Cell, disk};
 use crate::host::segment_host::{HostError, SegmentHost};
 use crate::layout::Layout;
-use crate::protocol::{Complete, History, Lsn, Record, Segment, SegmentId, SegmentState};
+use crate::protocol::{Complete, CutHistory, Lsn, Record, Segment, SegmentId, SegmentState};
 use crate::store::{Entry, Following, Position, StoreError};
 
 /// Bytes of records that are put into the log at once.
@@ -27,7 +27,7 @@ pub struct Fork {
 /// The source as it was found: what its pages have, and which records follow there.
 struct Source {
     base: Lsn,
-    history: History,
+    history: CutHistory,
 }
 
 impl SegmentHost {
@@ -90,7 +90,7 @@ impl SegmentHost {
         let cell = if is_log_only {
             self.cell(&fork.source)?
         } else {
-            self.keeper(&fork.source)?
+            self.page_holder(&fork.source)?
         };
         let fork = &Fork {
             source: cell.id.clone(),
@@ -99,7 +99,9 @@ impl SegmentHost {
         self.coalesce(&cell).await;
         let source = self.find_source(fork)?;
         self.begin_anew(segment, layout).await?;
-        let (store, from, to) = (self.store.clone(), fork.source.clone(), segment.clone());
+        let store = self.store.clone();
+        let from = fork.source.clone();
+        let to = segment.clone();
         let base = source.base;
         let forked = tokio::task::spawn_blocking(move || {
             if is_log_only {
@@ -199,7 +201,8 @@ impl SegmentHost {
         after: Lsn,
         tail: Lsn,
     ) -> Result<Vec<Record>, SegmentError> {
-        let (store, source) = (self.store.clone(), source.clone());
+        let store = self.store.clone();
+        let source = source.clone();
         let read =
             tokio::task::spawn_blocking(move || store.records(&source, after, RECORDS_BYTES_MAX));
         let read = read.await.expect("reading records does not panic");

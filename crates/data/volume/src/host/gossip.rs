@@ -16,7 +16,7 @@ use crate::protocol::{PagesDuty, SegmentId};
 use crate::store::Following;
 
 /// Longest time between two looks at what segments lack.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// A failover waits for these pulls, so a peer that is cut off must not hold up the next one.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of records in one answer.
@@ -39,7 +39,7 @@ impl SegmentHost {
                 }
                 tokio::select! {
                     () = self.lacking.notified() => {}
-                    () = tokio::time::sleep(LOOK_EVERY) => {}
+                    () = tokio::time::sleep(POLL_EVERY) => {}
                 }
             }
         })
@@ -63,14 +63,15 @@ impl SegmentHost {
             }
             if !self.fill(&cell, &sources).await {
                 // Each call of the writer rings for another try.
-                return tokio::time::sleep(LOOK_EVERY).await;
+                return tokio::time::sleep(POLL_EVERY).await;
             }
         }
     }
 
     /// Asks one peer after the other until nothing is lacking, or none had anything. Returns those that have the rest in pages.
     async fn pull_records(&self, cell: &Cell, timeout: Duration) -> Vec<(SegmentId, Place)> {
-        let (mut without_gain, mut in_pages) = (0, Vec::new());
+        let mut without_gain = 0;
+        let mut in_pages = Vec::new();
         let peers = self.peers(&cell.id);
         while cell.lock().core.lacks_records() && without_gain < peers.len() {
             let (pull, turn) = {
@@ -126,7 +127,9 @@ impl SegmentHost {
             let told = (core.history_for(from.pull), core.complete());
             (told.0, told.1, state.handed)
         };
-        let (store, segment, scl) = (self.store.clone(), cell.id.clone(), from.pull.scl);
+        let store = self.store.clone();
+        let segment = cell.id.clone();
+        let scl = from.pull.scl;
         let following =
             tokio::task::spawn_blocking(move || store.records(&segment, scl, PULLED_BYTES_MAX));
         let following = following.await.expect("reading records does not panic");

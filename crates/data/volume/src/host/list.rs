@@ -24,7 +24,7 @@ impl SegmentHost {
     }
 
     async fn listed(&self, from: ListFrom, since: Option<Lsn>) -> ChangesListed {
-        let cell = self.keeper(&from.segment)?;
+        let cell = self.page_holder(&from.segment)?;
         {
             let mut state = cell.lock();
             let core = state.sound()?;

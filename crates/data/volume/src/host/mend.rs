@@ -29,7 +29,8 @@ impl SegmentHost {
             let Some(bytes) = self.page_of_peer(cell, page, at).await else {
                 continue;
             };
-            let (store, id) = (self.store.clone(), cell.id.clone());
+            let store = self.store.clone();
+            let id = cell.id.clone();
             let put = tokio::task::spawn_blocking(move || {
                 let lsn = store.version_to_mend(&id, page, version, at)?;
                 lsn.map(|lsn| store.put_page(&id, page, lsn, &bytes))

@@ -8,9 +8,9 @@ mod fill;
 mod fork;
 mod gossip;
 mod holds;
-mod keeper;
 mod list;
 mod mend;
+mod page_holder;
 mod segment_host;
 mod times;
 

@@ -225,7 +225,7 @@ impl SegmentHost {
     pub fn status(&self, segment: &SegmentId) -> Option<SegmentStatus> {
         let cell = self.cell(segment).ok()?;
         let usage = self.store.usage(segment).map_err(|e| disk(&e));
-        let lacks_pages = self.keeper(segment).is_err();
+        let lacks_pages = self.page_holder(segment).is_err();
         let state = cell.lock();
         let bytes = usage
             .as_ref()

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use quorate_base::UnixMillis;
 
-use crate::calls::Moment;
+use crate::calls::TimeMark;
 use crate::protocol::Lsn;
 
 /// Shortest time between two moments that are kept.
@@ -17,7 +17,7 @@ const MOMENTS_MAX: usize = 4_096;
 
 /// The moments of one segment, ascending.
 #[derive(Debug, Default)]
-pub(super) struct Times(VecDeque<Moment>);
+pub(super) struct Times(VecDeque<TimeMark>);
 
 impl Times {
     /// A writer has just told this VDL.
@@ -36,14 +36,14 @@ impl Times {
         if apart < APART_MS {
             self.0.pop_back();
         }
-        self.0.push_back(Moment { lsn: vdl, at });
+        self.0.push_back(TimeMark { lsn: vdl, at });
         if self.0.len() > MOMENTS_MAX {
             self.0.pop_front();
         }
     }
 
     /// The moments of VDLs above this one.
-    pub(super) fn above(&self, lsn: Lsn) -> Vec<Moment> {
+    pub(super) fn above(&self, lsn: Lsn) -> Vec<TimeMark> {
         let from = self.0.partition_point(|moment| moment.lsn <= lsn);
         self.0.range(from..).copied().collect()
     }

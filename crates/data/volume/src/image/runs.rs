@@ -19,7 +19,8 @@ impl PageRuns {
     pub(super) fn without(&self, other: &PageRuns) -> Vec<(PageId, u64)> {
         let mut left = Vec::new();
         for (first, count) in &self.0 {
-            let (mut at, end) = (first.0, first.0 + count);
+            let mut at = first.0;
+            let end = first.0 + count;
             let skipped = other
                 .0
                 .partition_point(|(first, count)| first.0 + count <= at);

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::pages::{Content, PageWrite, Pages, PagesError, Point};
 use crate::protocol::{Change, Lsn, PageId, Record};
-use crate::view::View;
+use crate::view::VolumeView;
 use crate::writer::Volume;
 
 /// Pages that are written as one unit.
@@ -26,7 +26,7 @@ impl PageSink {
     ///
     /// # Errors
     /// When the volume cannot be read or written.
-    pub fn new(volume: Arc<Volume>, present: &View) -> Result<PageSink, PagesError> {
+    pub fn new(volume: Arc<Volume>, present: &VolumeView) -> Result<PageSink, PagesError> {
         let mut sink = PageSink {
             volume,
             waiting: Vec::new(),

@@ -7,14 +7,14 @@ use bytes::Bytes;
 use crate::image::PageRuns;
 use crate::pages::{Pages, PagesError};
 use crate::protocol::{Lsn, PageId};
-use crate::view::View;
+use crate::view::VolumeView;
 
 /// Pages that are read at once.
 const PAGES_AT_ONCE: u64 = 256;
 
 /// The pages of a view, one run after the other. All calls block.
 pub struct PageSource {
-    view: Arc<View>,
+    view: Arc<VolumeView>,
     /// What is still to be read, the next one last.
     runs: Vec<(PageId, u64)>,
     pages: u64,
@@ -29,7 +29,7 @@ impl PageSource {
     ///
     /// # Errors
     /// When the segments of some group do not answer.
-    pub fn new(view: Arc<View>) -> Result<PageSource, PagesError> {
+    pub fn new(view: Arc<VolumeView>) -> Result<PageSource, PagesError> {
         let mut runs = Vec::new();
         for group in view.groups() {
             let mut from = PageId(0);
@@ -55,7 +55,7 @@ impl PageSource {
     /// # Errors
     /// When no segment of a group tells its changes.
     pub fn changed(
-        view: Arc<View>,
+        view: Arc<VolumeView>,
         since: Lsn,
         listed: &PageRuns,
     ) -> Result<PageSource, PagesError> {
@@ -66,7 +66,7 @@ impl PageSource {
     }
 
     fn of_runs(
-        view: Arc<View>,
+        view: Arc<VolumeView>,
         mut runs: Vec<(PageId, u64)>,
         listed: PageRuns,
         is_incremental: bool,
@@ -145,7 +145,8 @@ impl PageSource {
 
 /// The part of a run that lies at `page` or after it.
 fn run_from((first, count): (PageId, u64), page: PageId) -> Option<(PageId, u64)> {
-    let (start, end) = (first.max(page), first.0 + count);
+    let start = first.max(page);
+    let end = first.0 + count;
     (start.0 < end).then(|| (start, end - start.0))
 }
 

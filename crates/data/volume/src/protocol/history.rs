@@ -21,9 +21,9 @@ pub struct Cut {
 
 /// All cuts, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct History(Vec<Cut>);
+pub struct CutHistory(Vec<Cut>);
 
-impl History {
+impl CutHistory {
     /// The epoch of the last cut; 0 when there is none.
     #[must_use]
     pub fn epoch(&self) -> VolumeEpoch {
@@ -38,21 +38,21 @@ impl History {
 
     /// This history and one more cut. Cuts that the new one covers are left out.
     #[must_use]
-    pub fn with(&self, cut: Cut) -> History {
+    pub fn with(&self, cut: Cut) -> CutHistory {
         assert!(cut.epoch > self.epoch(), "epochs rise");
         let mut cuts = self.0.clone();
         while cuts.last().is_some_and(|earlier| earlier.at >= cut.at) {
             cuts.pop();
         }
         cuts.push(cut);
-        History(cuts)
+        CutHistory(cuts)
     }
 
     /// The history of what lies at or below a VDL: later cuts do not concern that.
     #[must_use]
-    pub fn up_to(&self, vdl: Lsn) -> History {
+    pub fn up_to(&self, vdl: Lsn) -> CutHistory {
         let cuts = self.0.iter().copied();
-        History(cuts.take_while(|cut| cut.at < vdl).collect())
+        CutHistory(cuts.take_while(|cut| cut.at < vdl).collect())
     }
 
     /// Whether a record was cut off.
@@ -100,7 +100,9 @@ mod tests {
 
     #[test]
     fn records_of_earlier_epochs_above_a_cut_are_void() {
-        let history = History::default().with(cut(1, 0, 1)).with(cut(3, 50, 151));
+        let history = CutHistory::default()
+            .with(cut(1, 0, 1))
+            .with(cut(3, 50, 151));
         assert!(!history.is_void(&header(50, 1)));
         assert!(history.is_void(&header(51, 1)));
         assert!(history.is_void(&header(160, 2)));
@@ -111,7 +113,9 @@ mod tests {
 
     #[test]
     fn a_cut_at_or_below_an_earlier_one_covers_it() {
-        let history = History::default().with(cut(1, 0, 1)).with(cut(2, 60, 161));
+        let history = CutHistory::default()
+            .with(cut(1, 0, 1))
+            .with(cut(2, 60, 161));
         let lower = history.with(cut(3, 60, 161));
         assert_eq!(lower.cuts(), [cut(1, 0, 1), cut(3, 60, 161)]);
         assert!(lower.is_void(&header(161, 2)));

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{History, Lsn, MembershipEpoch, Record, RecordHeader, VolumeEpoch};
+use super::{CutHistory, Lsn, MembershipEpoch, Record, RecordHeader, VolumeEpoch};
 
 /// Who speaks to a segment: a writer at its epoch, with the membership that it goes by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct Sealed {
     /// How far the segment's chain reaches.
     pub scl: Lsn,
     /// The history that it has adopted.
-    pub history: History,
+    pub history: CutHistory,
     /// What a writer last told it to be complete.
     pub complete: Complete,
     /// What it holds above `complete.vdl`, in the order of LSNs, also beyond gaps.
@@ -52,7 +52,7 @@ pub struct Adopt {
     /// Whose history it is.
     pub speaker: Speaker,
     /// All cuts, the writer's own last.
-    pub history: History,
+    pub history: CutHistory,
     /// The group's last record at or below the last cut: the segment asks its peers for what it lacks of it.
     pub tail: Lsn,
 }

@@ -8,9 +8,9 @@
 mod compressed;
 mod history;
 mod ids;
-mod keeper;
 mod messages;
 mod opening;
+mod page_holder;
 mod quorum;
 mod record;
 mod segment;
@@ -18,11 +18,11 @@ mod sizes;
 mod writer;
 
 pub use compressed::Compressed;
-pub use history::{Cut, History};
+pub use history::{Cut, CutHistory};
 pub use ids::{GroupIndex, Lsn, MembershipEpoch, PageId, SegmentId, VolumeEpoch, VolumeId};
-pub use keeper::{PagesDuty, PagesState, Sibling, decide_pages};
 pub use messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, Speaker};
 pub use opening::{Found, Opening, Wanted, find};
+pub use page_holder::{PagesDuty, PagesState, Sibling, decide_pages};
 pub use quorum::{COPIES, Membership, READ_QUORUM, WRITE_QUORUM};
 pub use record::{Change, Record, RecordHeader, Span};
 pub(crate) use record::{get_spans, put_spans, without_zeros};

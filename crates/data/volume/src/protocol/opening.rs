@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::history::Cut;
 use super::messages::{Adopt, Sealed, Speaker};
 use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredGroup, Writer};
-use super::{GroupIndex, GroupSizes, History, Lsn, Membership, RecordHeader, VolumeEpoch};
+use super::{CutHistory, GroupIndex, GroupSizes, Lsn, Membership, RecordHeader, VolumeEpoch};
 
 /// What a segment is to be asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,14 +60,14 @@ pub struct Opening {
     sizes: GroupSizes,
     groups: BTreeMap<GroupIndex, Group>,
     /// The history with the own cut, once it is decided.
-    decided: Option<History>,
+    decided: Option<CutHistory>,
 }
 
 /// What the answers of a read quorum of each group say of the volume, without taking it over.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     /// The history of the highest epoch.
-    pub history: History,
+    pub history: CutHistory,
     /// The last consistency point below the first hole.
     pub vdl: Lsn,
     /// Each group's last record at or below it.
@@ -273,7 +273,8 @@ pub fn find(answers: &BTreeMap<GroupIndex, Vec<&Sealed>>) -> Found {
             );
         }
     }
-    let (mut vdl, mut lsn) = (known, known);
+    let mut vdl = known;
+    let mut lsn = known;
     while let Some((_, header)) = headers.get(&history.following(lsn)) {
         lsn = header.lsn;
         if header.consistency_point {

@@ -133,7 +133,8 @@ mod tests {
         let steps = {
             let first = Membership::first();
             let both = first.doubled(5, 6).unwrap();
-            let (kept, back) = (both.settled(true).unwrap(), both.settled(false).unwrap());
+            let kept = both.settled(true).unwrap();
+            let back = both.settled(false).unwrap();
             [first, both, kept, back]
         };
         for m in &steps {

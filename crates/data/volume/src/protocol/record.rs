@@ -81,10 +81,10 @@ impl Change {
             }
             Change::Spans(spans) => spans.iter().all(|span| {
                 let from = span.offset as usize;
-                let Some(room) = page.get_mut(from..from + span.bytes.len()) else {
+                let Some(space) = page.get_mut(from..from + span.bytes.len()) else {
                     return false;
                 };
-                room.copy_from_slice(&span.bytes);
+                space.copy_from_slice(&span.bytes);
                 true
             }),
         }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, Speaker};
-use super::{History, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
+use super::{CutHistory, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
 
 /// What a segment must not forget beside its records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct SegmentState {
     /// No record of a lower epoch is taken.
     pub promised: VolumeEpoch,
     /// What recoveries have cut off.
-    pub history: History,
+    pub history: CutHistory,
     /// No speaker with an older membership is heard.
     pub membership: MembershipEpoch,
     /// What a writer last told to be complete, when the state was last written.
@@ -211,7 +211,7 @@ impl Segment {
 
     /// The history, for a peer that has an older one.
     #[must_use]
-    pub fn history_for(&self, pull: Pull) -> Option<History> {
+    pub fn history_for(&self, pull: Pull) -> Option<CutHistory> {
         let history = &self.state.history;
         (history.epoch() > pull.history).then(|| history.clone())
     }
@@ -221,7 +221,7 @@ impl Segment {
     /// out because the asker knew it may have been lost since.
     pub fn pulled<'a>(
         &mut self,
-        history: Option<&History>,
+        history: Option<&CutHistory>,
         headers: impl IntoIterator<Item = &'a RecordHeader>,
         reached: Complete,
     ) -> Stored {
@@ -278,7 +278,7 @@ impl Segment {
         }
     }
 
-    fn take_over(&mut self, history: &History, stored: &mut Stored) {
+    fn take_over(&mut self, history: &CutHistory, stored: &mut Stored) {
         let own = self.state.history.epoch();
         if history.epoch() <= own {
             return;
@@ -353,14 +353,14 @@ mod tests {
     use super::super::Cut;
     use super::*;
 
-    fn history(cuts: &[(u64, u64, u64)]) -> History {
+    fn history(cuts: &[(u64, u64, u64)]) -> CutHistory {
         let cut = |(epoch, at, start): &(u64, u64, u64)| Cut {
             epoch: VolumeEpoch(*epoch),
             at: Lsn(*at),
             start: Lsn(*start),
         };
         cuts.iter()
-            .fold(History::default(), |history, of| history.with(cut(of)))
+            .fold(CutHistory::default(), |history, of| history.with(cut(of)))
     }
 
     fn header(lsn: u64, previous: u64, epoch: u64) -> RecordHeader {
@@ -372,7 +372,7 @@ mod tests {
         }
     }
 
-    fn state(history: History) -> SegmentState {
+    fn state(history: CutHistory) -> SegmentState {
         SegmentState {
             promised: history.epoch(),
             history,

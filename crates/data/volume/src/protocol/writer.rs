@@ -8,7 +8,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::messages::{Complete, Speaker};
-use super::{GroupIndex, GroupSizes, History, Lsn, Membership, PageId, RecordHeader, VolumeEpoch};
+use super::{
+    CutHistory, GroupIndex, GroupSizes, Lsn, Membership, PageId, RecordHeader, VolumeEpoch,
+};
 
 /// How many records may wait to become complete: back-pressure on whoever writes (SIGMOD 2017, section 4.2.1).
 pub const LSN_ALLOCATION_LIMIT: u64 = 1_000_000;
@@ -33,7 +35,7 @@ struct Group {
 #[derive(Debug, Clone)]
 pub struct Writer {
     epoch: VolumeEpoch,
-    history: History,
+    history: CutHistory,
     sizes: GroupSizes,
     next: Lsn,
     last: Lsn,
@@ -74,7 +76,7 @@ impl Writer {
     /// A writer that goes on after its recovery. The history's last cut is its own.
     #[must_use]
     pub fn recovered(
-        history: History,
+        history: CutHistory,
         sizes: GroupSizes,
         groups: BTreeMap<GroupIndex, RecoveredGroup>,
     ) -> Writer {
@@ -113,7 +115,7 @@ impl Writer {
 
     /// The history that segments must have adopted.
     #[must_use]
-    pub fn history(&self) -> &History {
+    pub fn history(&self) -> &CutHistory {
         &self.history
     }
 
@@ -161,7 +163,7 @@ impl Writer {
     /// How many more records may be handed out before VDL has to rise. One more is kept for a consistency point: without it
     /// VDL could not rise.
     #[must_use]
-    pub fn room(&self) -> usize {
+    pub fn space(&self) -> usize {
         (LSN_ALLOCATION_LIMIT as usize - 1).saturating_sub(self.above_vdl())
     }
 
@@ -179,10 +181,10 @@ impl Writer {
         consistency_point: bool,
     ) -> Result<(GroupIndex, RecordHeader), NoLsn> {
         let index = self.group_of(page);
-        let has_room = self.room() > 0
+        let has_space = self.space() > 0
             || (consistency_point && self.above_vdl() < LSN_ALLOCATION_LIMIT as usize);
         let group = self.groups.get_mut(&index).ok_or(NoLsn::NoGroup(index))?;
-        if !has_room {
+        if !has_space {
             return Err(NoLsn::TooFarAhead);
         }
         let header = RecordHeader {

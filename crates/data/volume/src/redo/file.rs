@@ -15,7 +15,7 @@ use bytes::Bytes;
 use quorate_base::UnixMillis;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::calls::Moment;
+use crate::calls::TimeMark;
 use crate::protocol::{Lsn, Record, VolumeId};
 use crate::store::{get_record, put_record};
 
@@ -68,7 +68,7 @@ pub enum RedoEntry {
     /// The next record of the log.
     Record(Record),
     /// When what stands before was complete.
-    Moment(Moment),
+    TimeMark(TimeMark),
 }
 
 /// Writes a file of the log.
@@ -79,7 +79,7 @@ pub struct RedoWriter<W> {
     bytes: u64,
     records: u64,
     last: Lsn,
-    moment: Option<Moment>,
+    moment: Option<TimeMark>,
 }
 
 impl<W: Write> RedoWriter<W> {
@@ -142,7 +142,7 @@ impl<W: Write> RedoWriter<W> {
                 self.records += 1;
                 self.last = record.header.lsn;
             }
-            RedoEntry::Moment(moment) => {
+            RedoEntry::TimeMark(moment) => {
                 assert_eq!(moment.lsn, self.last, "a moment ends what is complete");
                 self.add(&[MOMENT])?;
                 self.add(&moment.lsn.0.to_le_bytes())?;
@@ -167,7 +167,7 @@ impl<W: Write> RedoWriter<W> {
 
     /// The last moment, if everything before it has one: then the file may end.
     #[must_use]
-    pub fn end(&self) -> Option<Moment> {
+    pub fn end(&self) -> Option<TimeMark> {
         self.moment.filter(|moment| moment.lsn == self.last)
     }
 
@@ -200,7 +200,7 @@ pub struct RedoReader<R> {
     header: RedoHeader,
     records: u64,
     last: Lsn,
-    moment: Option<Moment>,
+    moment: Option<TimeMark>,
     ended: bool,
 }
 
@@ -308,9 +308,9 @@ impl<R: Read> RedoReader<R> {
                 if lsn != self.last || self.moment.is_some_and(|before| before.at > at) {
                     return Err(RedoError::Damaged("a moment is not where it belongs"));
                 }
-                let moment = Moment { lsn, at };
+                let moment = TimeMark { lsn, at };
                 self.moment = Some(moment);
-                Ok(Some(RedoEntry::Moment(moment)))
+                Ok(Some(RedoEntry::TimeMark(moment)))
             }
             END => self.end().map(|()| None),
             _ => Err(RedoError::Damaged("it has an unknown entry")),
@@ -367,7 +367,7 @@ mod tests {
     }
 
     fn moment(lsn: u64, at: u64) -> RedoEntry {
-        RedoEntry::Moment(Moment {
+        RedoEntry::TimeMark(TimeMark {
             lsn: Lsn(lsn),
             at: UnixMillis(at),
         })

@@ -16,6 +16,6 @@ mod file;
 mod source;
 mod walk;
 
-pub use crate::calls::Moment;
+pub use crate::calls::TimeMark;
 pub use file::{RedoEntry, RedoError, RedoHeader, RedoReader, RedoWriter};
 pub use source::{Complete, ReadError, RedoReading, RedoSource};

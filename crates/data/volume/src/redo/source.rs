@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_region::transport::Caller;
 
-use crate::calls::{Keeps, Moment, PULL, PullFrom, Pulled, SegmentStatus, TIMES, TimesAbove};
+use crate::calls::{Keeps, PULL, PullFrom, Pulled, SegmentStatus, TIMES, TimeMark, TimesAbove};
 use crate::finder::Finder;
 use crate::layout::{Layout, Place};
 use crate::protocol::{GroupIndex, Lsn, Pull, SegmentId, VolumeEpoch};
@@ -140,7 +140,7 @@ impl RedoSource {
         let mut moments = self.moments(complete, after).await;
         moments.retain(|moment| moment.lsn <= to && moment.at <= now);
         if moments.last().is_none_or(|last| last.lsn < to) {
-            moments.push(Moment { lsn: to, at: now });
+            moments.push(TimeMark { lsn: to, at: now });
         }
         moments.reverse();
         RedoReading {
@@ -154,7 +154,7 @@ impl RedoSource {
     }
 
     /// When VDLs above an LSN were told, by the segment that knows most of it: clocks of several do not mix.
-    async fn moments(&self, complete: &Complete, above: Lsn) -> Vec<Moment> {
+    async fn moments(&self, complete: &Complete, above: Lsn) -> Vec<TimeMark> {
         let mut most = Vec::new();
         let Some(holders) = complete.holders.values().next() else {
             return most;
@@ -166,7 +166,7 @@ impl RedoSource {
             };
             let caller = &self.finder.caller;
             let call = caller.call(&place.node, place.address, TIMES, &question, CALL_TIMEOUT);
-            let moments: Result<Vec<Moment>, _> = call.await;
+            let moments: Result<Vec<TimeMark>, _> = call.await;
             let moments = moments.unwrap_or_default();
             if moments.len() > most.len() {
                 most = moments;
@@ -191,7 +191,7 @@ pub struct RedoReading<'a> {
     /// Which of a group's holders is asked first.
     turn: usize,
     /// Moments to come, the next one last.
-    moments: Vec<Moment>,
+    moments: Vec<TimeMark>,
 }
 
 impl RedoReading<'_> {
@@ -212,7 +212,7 @@ impl RedoReading<'_> {
             let at = self.walk.at();
             if let Some(moment) = self.moments.pop_if(|moment| moment.lsn <= at) {
                 if moment.lsn == at {
-                    entries.push(RedoEntry::Moment(moment));
+                    entries.push(RedoEntry::TimeMark(moment));
                 }
                 continue;
             }

@@ -5,14 +5,14 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::protocol::{GroupIndex, History, Lsn, Record};
+use crate::protocol::{CutHistory, GroupIndex, Lsn, Record};
 
 /// A walk along a volume's log.
 #[derive(Debug)]
 pub(super) struct Walk {
     at: Lsn,
     to: Lsn,
-    history: History,
+    history: CutHistory,
     /// Records that were offered and are ahead, by group, ascending.
     ahead: BTreeMap<GroupIndex, VecDeque<Record>>,
 }
@@ -34,7 +34,7 @@ impl Walk {
         Walk {
             at: after,
             to,
-            history: History::default(),
+            history: CutHistory::default(),
             ahead: BTreeMap::new(),
         }
     }
@@ -45,7 +45,7 @@ impl Walk {
     }
 
     /// Goes by this history, unless it is older than the one that is known.
-    pub(super) fn learn(&mut self, history: &History) {
+    pub(super) fn learn(&mut self, history: &CutHistory) {
         if history.epoch() > self.history.epoch() {
             self.history = history.clone();
             for records in self.ahead.values_mut() {
@@ -115,9 +115,9 @@ mod tests {
         lsns.iter().map(record).collect()
     }
 
-    fn history(cuts: &[(u64, u64, u64)]) -> History {
+    fn history(cuts: &[(u64, u64, u64)]) -> CutHistory {
         cuts.iter()
-            .fold(History::default(), |history, (epoch, at, start)| {
+            .fold(CutHistory::default(), |history, (epoch, at, start)| {
                 history.with(Cut {
                     epoch: VolumeEpoch(*epoch),
                     at: Lsn(*at),

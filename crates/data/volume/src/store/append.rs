@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use crate::protocol::{Change, Record, SegmentId};
 
-use super::codec::{Kind, put_create, put_discard, put_sealed_record};
+use super::codec::{Kind, put_create, put_discard, put_encrypted_record};
 use super::entry::{Entry, Position};
 use super::error::StoreError;
 use super::layers::Layers;
@@ -127,12 +127,13 @@ impl SegmentStore {
 
     pub(super) fn take_record(&self, queue: &mut Queue, segment: &Arc<Segment>, record: Record) {
         let mut index = segment.index();
-        let (header, page) = (record.header, record.page);
+        let header = record.header;
+        let page = record.page;
         if header.lsn <= index.coalesced_to {
             return;
         }
         let (position, len) = queue.push(segment.number, Kind::Record, |out| {
-            put_sealed_record(out, &record, &self.log().options.cipher);
+            put_encrypted_record(out, &record, &self.log().options.cipher);
         });
         let payload = record.change.payload_bytes();
         index.insert(Slot {

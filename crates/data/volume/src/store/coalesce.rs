@@ -288,7 +288,8 @@ fn result_of(
 /// The next records to be applied.
 fn chunk_of(segment: &Segment, target: Lsn, pages_max: usize) -> Vec<Slot> {
     let index = segment.index();
-    let (mut bytes, mut pages) = (0, HashSet::new());
+    let mut bytes = 0;
+    let mut pages = HashSet::new();
     let coalesced_to = index.coalesced_to;
     let next = index.above(coalesced_to).take_while(|slot| {
         pages.insert(slot.page);

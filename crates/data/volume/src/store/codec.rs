@@ -11,7 +11,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use crate::protocol::{
     Change, Compressed, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, VolumeEpoch,
@@ -64,7 +64,7 @@ impl FileHeader {
 }
 
 /// Fills in the header of a batch that starts at `position`; its first bytes are left free for it.
-pub(super) fn seal_batch(batch: &mut [u8], position: u64) {
+pub(super) fn finish_batch(batch: &mut [u8], position: u64) {
     let body = u32::try_from(batch.len() - BATCH_HEADER_BYTES).expect("the queue is bounded");
     let mut head = &mut batch[..BATCH_HEADER_BYTES - 4];
     head.put_slice(&BATCH_MAGIC);
@@ -179,7 +179,7 @@ const DISCARD: u8 = 3;
 const COMPRESSED_IMAGE: u8 = 4;
 const COMPRESSED_SPANS: u8 = 5;
 /// A sealed change of another kind follows. Only a node's own log has these.
-const SEALED: u8 = 6;
+const ENCRYPTED: u8 = 6;
 const PLACE_BYTES: usize = 33;
 
 pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
@@ -188,19 +188,21 @@ pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
 }
 
 /// The record's place stays readable, so that a start decrypts nothing.
-pub(super) fn put_sealed_record(out: &mut Vec<u8>, record: &Record, cipher: &Cipher) {
+pub(super) fn put_encrypted_record(out: &mut Vec<u8>, record: &Record, cipher: &Cipher) {
     put_place(out, record);
     let place: [u8; PLACE_BYTES] = *out.last_chunk().expect("it was just written");
-    out.put_u8(SEALED);
-    cipher.seal_onto(out, &place, |out| put_change(out, &record.change));
+    out.put_u8(ENCRYPTED);
+    cipher.encrypt_onto(out, &place, |out| put_change(out, &record.change));
 }
 
 /// Also reads the records of older files.
-pub(super) fn get_sealed_record(bytes: Bytes, cipher: &Cipher) -> Option<Record> {
+pub(super) fn get_encrypted_record(bytes: Bytes, cipher: &Cipher) -> Option<Record> {
     match bytes.split_at_checked(PLACE_BYTES)? {
-        (place, [SEALED, sealed @ ..]) => {
-            get_record([place, &cipher.open(place, sealed).ok()?].concat().into())
-        }
+        (place, [ENCRYPTED, encrypted @ ..]) => get_record(
+            [place, &cipher.decrypt(place, encrypted).ok()?]
+                .concat()
+                .into(),
+        ),
         _ => get_record(bytes),
     }
 }
@@ -396,7 +398,7 @@ mod tests {
     #[test]
     fn a_batch_is_read_at_its_own_position_only() {
         let mut batch = vec![0; BATCH_HEADER_BYTES + 5];
-        seal_batch(&mut batch, 77);
+        finish_batch(&mut batch, 77);
         assert_eq!(open_batch(&batch, 77), Some(5));
         assert_eq!(open_batch(&batch, 78), None);
     }

@@ -53,7 +53,8 @@ impl SegmentStore {
                 pages.removed += version.len;
             }
             if version.lsn > lsn {
-                let (by, len) = (version.lsn, without_zeros(bytes).len() as u64);
+                let by = version.lsn;
+                let len = without_zeros(bytes).len() as u64;
                 store.supersede(&mut pages.batch, own, by, page, lsn, len);
             }
             if version.lsn < lsn && !replaces {
@@ -181,7 +182,8 @@ impl SegmentStore {
             }
             let page = version.page;
             last = Some(page);
-            let (lsn, bytes) = (version.lsn, self.content(segment, &version)?);
+            let lsn = version.lsn;
+            let bytes = self.content(segment, &version)?;
             if !bytes.is_empty() {
                 found.push((page, lsn, with_zeros(&bytes, segment.page_bytes).freeze()));
                 bytes_left = bytes_left.saturating_sub(segment.page_bytes as usize);

@@ -38,7 +38,8 @@ impl SegmentStore {
         copy: &SegmentId,
         coalesced_to: Lsn,
     ) -> Result<(), StoreError> {
-        let (source, copy) = (self.segment(source)?, self.segment(copy)?);
+        let source = self.segment(source)?;
+        let copy = self.segment(copy)?;
         let _layering = self.layering();
         let _one = source.pages();
         let _other = copy.pages();
@@ -96,7 +97,8 @@ impl SegmentStore {
     /// The segments that are the last to use the layer below theirs.
     #[must_use]
     pub fn foldable(&self) -> Vec<SegmentId> {
-        let (users, mut all) = (self.layers_in_use(), self.segments());
+        let users = self.layers_in_use();
+        let mut all = self.segments();
         all.retain(|id| {
             self.segment(id).is_ok_and(|segment| {
                 segment
@@ -154,7 +156,8 @@ impl SegmentStore {
         from: PageId,
         pages_max: usize,
     ) -> Result<Folded, StoreError> {
-        let (store, progress) = (&self.inner.pages, &self.log().progress);
+        let store = &self.inner.pages;
+        let progress = &self.log().progress;
         let (coalesced_to, kept) = {
             let index = segment.index();
             (index.coalesced_to, index.kept())
@@ -189,7 +192,8 @@ impl SegmentStore {
                 continue;
             }
             let page = version.page;
-            let (lsn, bytes) = (version.lsn, self.content(segment, &version)?);
+            let lsn = version.lsn;
+            let bytes = self.content(segment, &version)?;
             pages
                 .batch
                 .put(layers.own, page, lsn, Compressed::of(&bytes));
@@ -210,7 +214,8 @@ impl SegmentStore {
         segment: &Segment,
         mut batch: Batch,
     ) -> Result<(), StoreError> {
-        let (store, progress) = (&self.inner.pages, &self.log().progress);
+        let store = &self.inner.pages;
+        let progress = &self.log().progress;
         let number = segment.number;
         let shares = segment.layers().own != number || progress.sound(store.is_layer(number))?;
         if !shares {
@@ -228,7 +233,8 @@ impl SegmentStore {
 
     /// Removes the layers that no segment has. Called with the right to change layers.
     pub(super) fn sweep_layers(&self) -> Result<(), StoreError> {
-        let (store, progress) = (&self.inner.pages, &self.log().progress);
+        let store = &self.inner.pages;
+        let progress = &self.log().progress;
         let in_use = self.layers_in_use();
         for layer in progress.sound(store.layers())? {
             if !in_use.contains_key(&layer) {

@@ -12,7 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use super::cache::RecordCache;
-use super::codec::{BATCH_HEADER_BYTES, Kind, push_frame, seal_batch};
+use super::codec::{BATCH_HEADER_BYTES, Kind, finish_batch, push_frame};
 use super::entry::Position;
 use super::log_files::{LogFiles, offset};
 use super::options::Options;
@@ -216,14 +216,15 @@ impl Writer {
         self.batch.clear();
         let mut queue = log.queue();
         std::mem::swap(&mut queue.buffer, &mut self.batch);
-        let (position, next_number) = (queue.base, queue.next_number);
+        let position = queue.base;
+        let next_number = queue.next_number;
         let end = position + self.batch.len() as u64;
         queue.base = end;
         drop(queue);
         if self.batch.is_empty() || log.progress.check().is_err() {
             return;
         }
-        seal_batch(&mut self.batch, position);
+        finish_batch(&mut self.batch, position);
         if let Err(error) = self.write(log, position, next_number) {
             return log
                 .progress

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, RwLock};
 
-use quorate_seal::SealMark;
+use quorate_cipher::EncryptionMark;
 
-use super::codec::{BATCH_HEADER_BYTES, seal_batch};
+use super::codec::{BATCH_HEADER_BYTES, finish_batch};
 use super::entry::FoundSegment;
 use super::error::StoreError;
 use super::layers::Layers;
@@ -30,7 +30,7 @@ impl SegmentStore {
         folder: &Path,
         options: Options,
     ) -> Result<(SegmentStore, Vec<FoundSegment>), StoreError> {
-        let mark = SealMark::open(folder, &options.cipher)?;
+        let mark = EncryptionMark::open(folder, &options.cipher)?;
         // The database's lock also keeps others from the log.
         let pages = PageStore::open(folder, &options)?;
         let files = LogFiles::open(&folder.join("log"))?;
@@ -123,7 +123,7 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
         if sound > 0 {
             batch.resize(BATCH_HEADER_BYTES, 0);
             batch.extend_from_slice(&body[..sound]);
-            seal_batch(&mut batch, position);
+            finish_batch(&mut batch, position);
         }
         if !whole {
             tracing::info!(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use super::faults::Faults;
 

@@ -70,7 +70,8 @@ impl Pace<'_> {
 
     /// Whether commits go first. They do not once the log outgrows its usual length, as in a bulk load.
     pub(super) fn yields(&mut self) -> bool {
-        let (log, now) = (self.store.log(), Instant::now());
+        let log = self.store.log();
+        let now = Instant::now();
         let end = log.queue().end();
         if std::mem::replace(&mut self.log_end, end) != end {
             self.busy_until = now + QUIET_AFTER;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::protocol::{Lsn, PageId, Record, RecordHeader, SegmentId};
 
-use super::codec::{get_sealed_record, open_frame};
+use super::codec::{get_encrypted_record, open_frame};
 use super::entry::{Extent, Following, Usage};
 use super::error::StoreError;
 use super::layers::is_unmoved;
@@ -189,7 +189,8 @@ impl SegmentStore {
             return Ok(None);
         };
         let payload = open_frame(&bytes).and_then(|frame| frame.payload);
-        let record = payload.and_then(|bytes| get_sealed_record(bytes, &self.log().options.cipher));
+        let record =
+            payload.and_then(|bytes| get_encrypted_record(bytes, &self.log().options.cipher));
         let lsn = slot.header.lsn;
         let record = record.filter(|record| record.header == slot.header);
         record.map(Some).ok_or_else(|| segment.bad_record(lsn))

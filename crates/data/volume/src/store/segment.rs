@@ -143,7 +143,8 @@ pub(super) struct Index {
 impl Index {
     /// Adds a record, in place of one with its LSN. False when it is coalesced already.
     pub(super) fn insert(&mut self, slot: Slot) -> bool {
-        let (lsn, page) = (slot.header.lsn, slot.page);
+        let lsn = slot.header.lsn;
+        let page = slot.page;
         if lsn <= self.coalesced_to {
             return false;
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-use quorate_seal::SealMark;
+use quorate_cipher::EncryptionMark;
 
 use crate::protocol::SegmentId;
 
@@ -22,7 +22,7 @@ pub struct SegmentStore {
 }
 
 pub(super) struct Inner {
-    pub(super) mark: SealMark,
+    pub(super) mark: EncryptionMark,
     /// The end of the log at the start. All records behind it are sealed.
     pub(super) opened_at: u64,
     pub(super) running: RunningLog,

@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError};
 
 use crate::protocol::{Lsn, Record};
 
-use super::codec::{Kind, put_create, put_damage, put_sealed_record};
+use super::codec::{Kind, put_create, put_damage, put_encrypted_record};
 use super::entry::Position;
 use super::error::StoreError;
 use super::log::Queue;
@@ -167,7 +167,8 @@ impl SegmentStore {
         if index.slot(lsn).map(|slot| slot.position) != Some(slot.position) {
             return;
         }
-        let push = |out: &mut Vec<u8>| put_sealed_record(out, &record, &self.log().options.cipher);
+        let push =
+            |out: &mut Vec<u8>| put_encrypted_record(out, &record, &self.log().options.cipher);
         let (position, len) = queue.push(segment.number, Kind::Record, push);
         let payload = record.change.payload_bytes();
         index.move_to(record, position, len);
@@ -226,15 +227,15 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the disk lacks room, or damage keeps a file. It may be called again.
-    pub fn seal_old_data(&self) -> Result<(), StoreError> {
+    pub fn encrypt_old_data(&self) -> Result<(), StoreError> {
         if !self.has_old_data() {
             return Ok(());
         }
         loop {
             self.inner
                 .pages
-                .check_room(self.log().options.log_bytes_kept)?;
-            if !self.log().progress.sound(self.inner.pages.seal_step())? {
+                .check_space(self.log().options.log_bytes_kept)?;
+            if !self.log().progress.sound(self.inner.pages.encrypt_step())? {
                 break;
             }
             self.step()?;
@@ -245,7 +246,7 @@ impl SegmentStore {
             .truncating
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        self.inner.pages.check_room(2 * self.log_bytes())?;
+        self.inner.pages.check_space(2 * self.log_bytes())?;
         self.persist()?;
         // Coalesced records too: the archiver and peers may not have read them yet.
         self.carry_all(self.inner.opened_at, &Persisted::new())?;

@@ -35,7 +35,8 @@ pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
     let spans: Vec<Span> = spans
         .into_iter()
         .map(|(from, end)| {
-            let (from, end) = (from * WORD, (end * WORD).min(after.len()));
+            let from = from * WORD;
+            let end = (end * WORD).min(after.len());
             Span {
                 offset: u32::try_from(from).expect("pages are small"),
                 bytes: after.slice(from..end),

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn records_stay_for_a_copy_that_lags_until_there_is_no_room() {
+    fn records_stay_for_a_copy_that_lags_until_there_is_no_space() {
         let mut log = GroupLog::default();
         for lsn in 1..=40 {
             log.push(record(lsn, 1 << 20));

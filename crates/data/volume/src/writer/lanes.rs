@@ -37,7 +37,7 @@ impl LaneSlot {
     }
 
     /// Closes a lane that is idle. True if the caller is to open one.
-    pub(super) fn tend(&mut self) -> bool {
+    pub(super) fn reconcile(&mut self) -> bool {
         let is_wanted = self.was_wanted(IDLE_MAX);
         if !is_wanted {
             self.free = None;
@@ -64,14 +64,16 @@ pub(super) struct Trip {
 impl Outgoing {
     /// Takes a node's lane, with the records that the node lacks. `None` if its sender has to send them.
     pub(super) fn begin_trip(&mut self, group: GroupIndex, place: &Place) -> Option<Trip> {
-        let (core, log) = (&self.core, self.logs.get(&group)?);
+        let core = &self.core;
+        let log = self.logs.get(&group)?;
         let sender = self.senders.get_mut(&group)?.get_mut(place)?;
         sender.lane.wanted_at = Some(Instant::now());
         let is_behind = |copy: &u32| core.reach_of(group, *copy) < sender.sent;
         if sender.lane.free.is_none() || sender.copies.iter().any(is_behind) {
             return None;
         }
-        let (records, last) = (log.after(sender.sent, BYTES_MAX), log.last());
+        let records = log.after(sender.sent, BYTES_MAX);
+        let last = log.last();
         if records.last()?.header.lsn < last {
             return None;
         }

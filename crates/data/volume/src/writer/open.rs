@@ -24,7 +24,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause before a segment is asked again that did not answer.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// Pause before a segment is asked again that lacks records.
-const LOOK_AGAIN: Duration = Duration::from_millis(10);
+const POLL_AGAIN: Duration = Duration::from_millis(10);
 /// How long the other segments are awaited once a write quorum has answered that may rest on an older disk.
 const STRAGGLER_WAIT: Duration = Duration::from_secs(3);
 
@@ -58,7 +58,7 @@ enum Answer {
     None(String),
 }
 
-type Asked = (GroupIndex, u32, bool, Answer);
+type SealReply = (GroupIndex, u32, bool, Answer);
 
 impl Volume {
     /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `tell` hears where it stands.
@@ -74,7 +74,7 @@ impl Volume {
         let memberships = layout.memberships();
         let mut opening = Opening::begin(options.epoch, layout.sizes(), memberships);
         let mut under_way: BTreeSet<(GroupIndex, u32, bool)> = BTreeSet::new();
-        let mut asked: JoinSet<Asked> = JoinSet::new();
+        let mut asked: JoinSet<SealReply> = JoinSet::new();
         let mut has_quorum_since = None;
         let writer = loop {
             if opening.awaits_stragglers()
@@ -133,8 +133,9 @@ fn segment(volume: &VolumeId, group: GroupIndex, copy: u32) -> SegmentId {
 }
 
 /// Asks a segment once. What did not come to anything is answered after a pause, as it will be asked again.
-async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Wanted) -> Asked {
-    let (group, copy) = (segment.group, segment.copy);
+async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Wanted) -> SealReply {
+    let group = segment.group;
+    let copy = segment.copy;
     let Place { node, address } = &place;
     match wanted {
         Wanted::Seal(speaker) => {
@@ -160,7 +161,7 @@ async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Want
             };
             match &answer {
                 Answer::Adopted(scl) if *scl >= tail => {}
-                Answer::Adopted(_) => tokio::time::sleep(LOOK_AGAIN).await,
+                Answer::Adopted(_) => tokio::time::sleep(POLL_AGAIN).await,
                 _ => tokio::time::sleep(ASK_AGAIN).await,
             }
             (group, copy, true, answer)

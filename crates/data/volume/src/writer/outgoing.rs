@@ -98,10 +98,10 @@ impl Outgoing {
         }
     }
 
-    pub(super) fn has_room_for(&self, writes: usize) -> bool {
+    pub(super) fn has_space_for(&self, writes: usize) -> bool {
         let waiting_bytes: usize = self.logs.values().map(GroupLog::bytes).sum();
         // One mark may come before the unit, and one after it.
-        self.core.room() >= self.deferred.len() + writes + 2 && waiting_bytes < WAITING_BYTES_MAX
+        self.core.space() >= self.deferred.len() + writes + 2 && waiting_bytes < WAITING_BYTES_MAX
     }
 
     /// Takes a unit whose partly written pages are cached. Every consistency point from the returned LSN on covers it.
@@ -219,7 +219,8 @@ impl Outgoing {
     /// usually takes.
     pub(super) fn flush_to_quorums(&mut self) -> (Vec<Trip>, Duration) {
         self.record_deferred();
-        let (mut trips, mut usual) = (Vec::new(), Duration::ZERO);
+        let mut trips = Vec::new();
+        let mut usual = Duration::ZERO;
         for (group, place, latency) in self.quickest_quorums() {
             usual = usual.max(latency);
             match self.begin_trip(group, &place) {
@@ -232,7 +233,8 @@ impl Outgoing {
 
     /// The nodes that make the quickest write quorum of each group with records to send, and their latencies.
     fn quickest_quorums(&self) -> Vec<(GroupIndex, Place, Duration)> {
-        let (core, mut quickest) = (&self.core, Vec::new());
+        let core = &self.core;
+        let mut quickest = Vec::new();
         for group in self.logs.keys() {
             let (Some(senders), Some(membership)) =
                 (self.senders.get(group), core.membership(*group))

@@ -14,13 +14,13 @@ impl Volume {
     /// Pages as the last writes left them.
     pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         let sizes = self.shared.reading.sizes();
-        let memory = |look: &mut dyn FnMut(&mut PageCache)| look(&mut self.shared.lock().cache);
-        let looked = self.shared.ahead.look(pages, sizes, memory);
-        let mut found = looked.found;
-        let of_others = looked.others.first();
+        let memory = |poll: &mut dyn FnMut(&mut PageCache)| poll(&mut self.shared.lock().cache);
+        let polled = self.shared.ahead.poll(pages, sizes, memory);
+        let mut found = polled.found;
+        let of_others = polled.others.first();
         let of_others = of_others.map(|page| sizes.group_of(*page));
         let mut groups: BTreeMap<GroupIndex, Vec<usize>> = BTreeMap::new();
-        for index in looked.missing {
+        for index in polled.missing {
             let group = sizes.group_of(pages[index]);
             groups.entry(group).or_default().push(index);
         }
@@ -28,7 +28,7 @@ impl Volume {
             for indices in indices.chunks(PAGES_MAX) {
                 let wanted: Vec<PageId> = indices.iter().map(|i| pages[*i]).collect();
                 let ahead = match of_others {
-                    Some(of_others) if of_others == group => &looked.others[..],
+                    Some(of_others) if of_others == group => &polled.others[..],
                     _ => &[],
                 };
                 let read = self.fetch(group, &wanted, ahead)?;

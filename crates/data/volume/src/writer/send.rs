@@ -56,7 +56,8 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
     let layout = shared.reading.layout();
     let mut inner = shared.lock();
     for (group, places) in &layout.groups {
-        let (wanted, senders) = (places.by_node(), inner.senders.entry(*group).or_default());
+        let wanted = places.by_node();
+        let senders = inner.senders.entry(*group).or_default();
         senders.retain(|place, sender| {
             let stays = wanted.get(place) == Some(&sender.copies);
             if !stays {
@@ -116,7 +117,7 @@ impl Task {
                 }
                 () = self.bell.notified() => {}
                 _ = beat.tick() => {
-                    self.tend_lane(&mut opening);
+                    self.reconcile_lane(&mut opening);
                     if calls.is_empty()
                         && !self.is_up_to_date()
                         && let Some(append) = self.next(true)
@@ -136,16 +137,18 @@ impl Task {
         }
     }
 
-    fn tend_lane(&self, opening: &mut JoinSet<()>) {
+    fn reconcile_lane(&self, opening: &mut JoinSet<()>) {
         if !self
             .shared
             .lock()
             .sender(self.group, &self.place)
-            .is_some_and(|sender| sender.lane.tend())
+            .is_some_and(|sender| sender.lane.reconcile())
         {
             return;
         }
-        let (shared, group, place) = (self.shared.clone(), self.group, self.place.clone());
+        let shared = self.shared.clone();
+        let group = self.group;
+        let place = self.place.clone();
         *opening = JoinSet::new();
         opening.spawn(async move {
             match shared.caller.open_lane(&place.node, place.address).await {
@@ -211,7 +214,8 @@ impl Task {
 
     fn send(&mut self, calls: &mut JoinSet<Called>, append: AppendTo) {
         self.told = Some((append.append.complete.vdl, Instant::now()));
-        let (shared, place) = (self.shared.clone(), self.place.clone());
+        let shared = self.shared.clone();
+        let place = self.place.clone();
         let payload = append.payload_bytes();
         let reach_of = |copy: &u32| shared.lock().core.reach_of(self.group, *copy);
         let before = self.copies.iter().map(reach_of).collect();

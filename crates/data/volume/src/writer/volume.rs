@@ -157,7 +157,7 @@ impl Volume {
     }
 
     /// Waits until there is room for this many records and every group that they need is there.
-    fn wait_for_room<'a>(
+    fn wait_for_space<'a>(
         &'a self,
         mut inner: MutexGuard<'a, Outgoing>,
         writes: &[PageWrite],
@@ -169,7 +169,7 @@ impl Volume {
             }
             let groups = writes.iter().map(|w| inner.core.group_of(w.page));
             let missing = groups.max().filter(|group| !inner.core.has_group(*group));
-            if missing.is_none() && inner.has_room_for(writes.len()) {
+            if missing.is_none() && inner.has_space_for(writes.len()) {
                 return Ok(inner);
             }
             if let Some(group) = missing {
@@ -256,7 +256,7 @@ impl Pages for Volume {
         }
         let mut inner = loop {
             self.fetch_missing(&writes)?;
-            let mut inner = self.wait_for_room(self.shared.lock(), &writes)?;
+            let mut inner = self.wait_for_space(self.shared.lock(), &writes)?;
             let mut partial = self.partial(&writes);
             if partial.all(|write| inner.cache.get(write.page).is_some()) {
                 break inner;

@@ -47,7 +47,7 @@ async fn texts(pages: Arc<impl Pages + 'static>) -> BTreeMap<u64, String> {
 
 /// A region with a volume: "old" on all pages and in pages, with a view of that, "log" on every second one and in the log
 /// alone.
-async fn written() -> (Region, Arc<Volume>, Arc<quorate_volume::View>) {
+async fn written() -> (Region, Arc<Volume>, Arc<quorate_volume::VolumeView>) {
     let region = Region::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     put(&volume, 0..PAGES, "old").await;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use quorate_volume::image::{PageSink, PageSource, PartReader, PartWriter};
 use quorate_volume::protocol::PageId;
-use quorate_volume::{Content, PageWrite, Pages, Point, View, Volume};
+use quorate_volume::{Content, PageWrite, Pages, Point, Volume, VolumeView};
 
 use crate::support::{Region, blocking, bytes, put};
 
@@ -38,7 +38,7 @@ fn all_of(pages: &impl Pages) -> BTreeMap<u64, Bytes> {
         .collect()
 }
 
-fn to_part(view: &Arc<View>) -> Vec<u8> {
+fn to_part(view: &Arc<VolumeView>) -> Vec<u8> {
     let page_bytes = u32::try_from(view.page_bytes()).unwrap();
     let mut part = PartWriter::new(Vec::new(), page_bytes).unwrap();
     let mut source = PageSource::new(view.clone()).unwrap();
@@ -51,7 +51,7 @@ fn to_part(view: &Arc<View>) -> Vec<u8> {
     part.finish().unwrap()
 }
 
-fn from_part(part: &[u8], volume: &Arc<Volume>, present: &View) {
+fn from_part(part: &[u8], volume: &Arc<Volume>, present: &VolumeView) {
     let mut sink = PageSink::new(volume.clone(), present).unwrap();
     let mut reader = PartReader::new(part).unwrap();
     while let Some((page, bytes)) = reader.next_page().unwrap() {
@@ -102,7 +102,8 @@ async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
 
     let restored = region.open_other(&other, 3).await;
     blocking(move || {
-        let (wanted, found) = (all_of(&*view), all_of(&restored));
+        let wanted = all_of(&*view);
+        let found = all_of(&restored);
         assert!(wanted.len() > 200, "{} pages", wanted.len());
         assert_eq!(
             wanted.keys().collect::<Vec<_>>(),
@@ -163,7 +164,8 @@ async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
 async fn a_copy_and_the_changes_after_it_give_the_later_view() {
     let region = Region::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
-    let (mut copy, mut last) = (BTreeMap::new(), None);
+    let mut copy = BTreeMap::new();
+    let mut last = None;
     for round in 1..=5 {
         let writer = volume.clone();
         blocking(move || {

@@ -5,8 +5,8 @@
 
 mod forks;
 mod images;
-mod keepers;
 mod lanes;
+mod page_holders;
 mod quorum;
 mod redo;
 mod support;

@@ -70,7 +70,7 @@ async fn the_last_write_keeps_its_time_when_it_is_read_later() {
     let later = UnixMillis(known.0 + 1_000);
     let mut reading = redo.read(&complete, Lsn(0), later).await;
     let last = reading.next_entries().await.unwrap().pop();
-    assert!(matches!(last, Some(RedoEntry::Moment(end)) if end.lsn == lsn && end.at <= known));
+    assert!(matches!(last, Some(RedoEntry::TimeMark(end)) if end.lsn == lsn && end.at <= known));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +110,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     })
     .await;
     let entries = read(&region.redo(5), Lsn(0), last.0).await;
-    let Some(RedoEntry::Moment(end)) = entries.last() else {
+    let Some(RedoEntry::TimeMark(end)) = entries.last() else {
         panic!("a moment is the end of what was read");
     };
     assert_eq!(end.lsn, last.0);

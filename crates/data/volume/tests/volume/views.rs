@@ -106,7 +106,9 @@ async fn pages_read_ahead_are_never_older_than_what_was_written() {
     let written: Arc<Vec<AtomicU64>> = Arc::new((0..PAGES).map(|_| AtomicU64::new(0)).collect());
     let is_over = Arc::new(AtomicBool::new(false));
     let readers = (1..4).map(|reader| {
-        let (volume, written, is_over) = (volume.clone(), written.clone(), is_over.clone());
+        let volume = volume.clone();
+        let written = written.clone();
+        let is_over = is_over.clone();
         blocking(move || {
             let mut at = reader;
             while !is_over.load(Ordering::Acquire) {

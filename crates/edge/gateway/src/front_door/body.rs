@@ -15,7 +15,7 @@ use crate::front_door::config::FrontDoorConfig;
 /// A body and the room that it takes among all bodies; the room is free again when this is dropped.
 pub(crate) struct HeldBody {
     pub(crate) bytes: Bytes,
-    pub(crate) _room: Option<OwnedSemaphorePermit>,
+    pub(crate) _space: Option<OwnedSemaphorePermit>,
 }
 
 /// Reads the whole body.
@@ -26,12 +26,12 @@ pub(crate) async fn read(
     mut body: Incoming,
     bytes_max: u32,
     config: &FrontDoorConfig,
-    room: &Arc<Semaphore>,
+    space: &Arc<Semaphore>,
 ) -> Result<HeldBody, FrontDoorError> {
     if body.is_end_stream() {
         return Ok(HeldBody {
             bytes: Bytes::new(),
-            _room: None,
+            _space: None,
         });
     }
     let deadline = Instant::now() + config.body_timeout();
@@ -58,7 +58,7 @@ pub(crate) async fn read(
                     let has = held.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
                     let needed = came.saturating_sub(config.body_bytes_free) - has as u32;
                     if needed > 0 {
-                        let more = Arc::clone(room).acquire_many_owned(needed);
+                        let more = Arc::clone(space).acquire_many_owned(needed);
                         let more = timeout_at(deadline, more).await.ok().and_then(Result::ok);
                         let more = more.ok_or_else(answer::overloaded)?;
                         match &mut held {
@@ -73,6 +73,6 @@ pub(crate) async fn read(
     }
     Ok(HeldBody {
         bytes: bytes.freeze(),
-        _room: held,
+        _space: held,
     })
 }

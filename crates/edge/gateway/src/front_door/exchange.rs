@@ -107,7 +107,8 @@ impl Hall {
                 .await
                 .map(Either::Left));
         }
-        let (began, request_id) = (Instant::now(), request_id());
+        let began = Instant::now();
+        let request_id = request_id();
         let claimed = Scope::peek(target, &parts.headers);
         let request = ApiRequest {
             hall: self,
@@ -175,15 +176,5 @@ fn with_headers(mut response: Reply, request: &Parts, request_id: &str) -> Reply
 
 /// A fresh id in the form of a version 4 UUID, as AWS's are.
 fn request_id() -> String {
-    let bits: u128 = rand::random();
-    let bits = (bits & !(0xf << 76) & !(0b11 << 62)) | (4 << 76) | (0b10 << 62);
-    let hex = format!("{bits:032x}");
-    format!(
-        "{}-{}-{}-{}-{}",
-        &hex[..8],
-        &hex[8..12],
-        &hex[12..16],
-        &hex[16..20],
-        &hex[20..]
-    )
+    quorate_base::new_uuid()
 }

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_shown_no_key_and_is_silent_for_longest_makes_room() {
+    fn who_has_shown_no_key_and_is_silent_for_longest_makes_space() {
         let cases: [(&[Seated], u64); 5] = [
             (&[(1, false, Some(1)), (1, false, Some(9))], 1),
             (&[(1, true, Some(9)), (1, false, Some(0))], 1),

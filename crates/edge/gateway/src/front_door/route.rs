@@ -158,10 +158,8 @@ impl ApiRequest<'_> {
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
-        let (call, forwarder) = (
-            self.call_of(&admitted, held.bytes.clone()),
-            &self.backends.forwarder,
-        );
+        let call = self.call_of(&admitted, held.bytes.clone());
+        let forwarder = &self.backends.forwarder;
         let service = self.backends.services.get(scope.service.as_str());
         let side = service
             .filter(|_| forwarder.serves(&scope.service))
@@ -255,7 +253,8 @@ impl ApiRequest<'_> {
                     .map(|key| key.secret.clone())
             });
         let key = found.transpose()?;
-        let (scope, key) = (verified?.scope, key.ok_or_else(answer::internal_failure)?);
+        let scope = verified?.scope;
+        let key = key.ok_or_else(answer::internal_failure)?;
         Ok(Admitted {
             region: scope
                 .region

@@ -124,7 +124,8 @@ impl FrontDoor {
                         }
                         continue;
                     };
-                    let (hall, shutdown) = (Arc::clone(&hall), shutdown.clone());
+                    let hall = Arc::clone(&hall);
+                    let shutdown = shutdown.clone();
                     connections.spawn(async move {
                         let seat = Arc::new(seat);
                         tokio::select! {
@@ -206,13 +207,15 @@ async fn serve(
         return refuse(stream, &tls::required()).await;
     }
     let began = Arc::new(AtomicBool::new(false));
-    let (answering, beginning) = (Arc::clone(&hall), Arc::clone(&began));
+    let answering = Arc::clone(&hall);
+    let beginning = Arc::clone(&began);
     let is_secure = matches!(stream, Either::Right(_));
     let service = service_fn(move |mut request: http::Request<_>| {
         if is_secure {
             request.extensions_mut().insert(SecureTransport);
         }
-        let (hall, seat) = (Arc::clone(&answering), Arc::clone(&seat));
+        let hall = Arc::clone(&answering);
+        let seat = Arc::clone(&seat);
         beginning.store(true, Ordering::Relaxed);
         // Boxed so that the connection can be moved, which taking its socket back needs.
         Box::pin(async move {

@@ -51,7 +51,7 @@ pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), FrontDoorE
             status: StatusCode::FORBIDDEN,
             code: "AccessDenied",
             message: String::from(
-                "The mode for tests checks no keys, so it serves only web pages from localhost.",
+                "Test mode checks no keys, so it serves only web pages from localhost.",
             ),
         });
     }

@@ -305,7 +305,7 @@ async fn a_body_beyond_the_bound_is_refused_announced_or_not() {
 }
 
 #[tokio::test]
-async fn bodies_that_find_no_room_are_put_off() {
+async fn bodies_that_find_no_space_are_put_off() {
     let door = door(|c| {
         (c.body_bytes_max, c.bodies_bytes_max) = (1000, 1000);
         c.body_bytes_free = 0;

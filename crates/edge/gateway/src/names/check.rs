@@ -14,9 +14,9 @@ use super::hosts;
 use super::known::Names;
 
 /// How often the note is looked for.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// How many looks later a host that finds the names is asked again.
-const LOOKS_BETWEEN: u32 = 30;
+const POLLS_BETWEEN: u32 = 30;
 /// Questions without an answer in a row after which names are told no more: one may be lost.
 const MISSES_MAX: u32 = 3;
 
@@ -26,7 +26,7 @@ pub(super) struct Check {
     note: PathBuf,
     /// Questions without an answer in a row.
     misses: u32,
-    looks: u32,
+    polls: u32,
     /// The way that was noted at the last look.
     way: Option<Resolution>,
     /// What went wrong at the last look, so that it is told once.
@@ -39,7 +39,7 @@ impl Check {
             names,
             note,
             misses: MISSES_MAX,
-            looks: 0,
+            polls: 0,
             way: None,
             trouble: None,
         }
@@ -51,14 +51,14 @@ impl Check {
         loop {
             tokio::select! {
                 changed = bell.changed() => if changed.is_err() { return },
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_EVERY) => {}
                 () = stop.cancelled() => return,
             }
-            self.look().await;
+            self.poll().await;
         }
     }
 
-    pub(super) async fn look(&mut self) {
+    pub(super) async fn poll(&mut self) {
         let kept = self.keep();
         let trouble = kept.as_ref().err().map(ToString::to_string);
         if let Some(why) = trouble.as_ref().filter(|_| trouble != self.trouble) {
@@ -67,12 +67,12 @@ impl Check {
         self.trouble = trouble;
         if matches!(kept, Ok(false)) {
             self.misses = MISSES_MAX;
-        } else if self.misses > 0 || self.looks == 0 {
+        } else if self.misses > 0 || self.polls == 0 {
             let found = kept.is_ok() && finds(&self.names).await;
             let missed = self.misses.saturating_add(1);
             self.misses = if found { 0 } else { missed };
         }
-        self.looks = (self.looks + 1) % LOOKS_BETWEEN;
+        self.polls = (self.polls + 1) % POLLS_BETWEEN;
         tell(&self.names, self.misses < MISSES_MAX);
     }
 

@@ -24,7 +24,7 @@ use crate::relay::Relay;
 pub use hosts::remove_hosts;
 pub use known::NamesConfig;
 
-const FIRST_LOOK: Duration = Duration::from_secs(2);
+const FIRST_POLL: Duration = Duration::from_secs(2);
 
 /// How a host was told to find the names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub async fn start(
     let listens = serve::start(names.clone(), stop).await;
     let mut check = Check::new(names, note);
     // Before the first request is answered: who was told names finds them again. A slow resolver is not waited for.
-    let first = tokio::time::timeout(FIRST_LOOK, check.look()).await;
+    let first = tokio::time::timeout(FIRST_POLL, check.poll()).await;
     tracing::debug!(
         in_time = first.is_ok(),
         "checked whether this host resolves endpoint names"

@@ -225,8 +225,10 @@ fn hand_on_cancel(line: &Arc<Line>, packet: &[u8]) {
     add(&shared.stats.cancels);
     // Whose backend it names is not known here: the others do not know the key.
     for target in line.slot.targets().addresses {
-        let (line, limit) = (Arc::clone(line), shared.config.wait());
-        let (handler, packet) = (handler.clone(), packet.to_vec());
+        let line = Arc::clone(line);
+        let limit = shared.config.wait();
+        let handler = handler.clone();
+        let packet = packet.to_vec();
         shared.control.spawn(async move {
             let delivery = handler.deliver(&line.id, &line.region, target, packet);
             if timeout(limit, delivery).await.is_err() {

@@ -187,7 +187,8 @@ fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
 /// Cuts what engines have, and of what nobody has taken yet those that waited before; how many, and which others wait.
 fn cut_those(at: SocketAddrV4, waited: &[Connection]) -> io::Result<(u64, Vec<Connection>)> {
     let own = Owner::User(nix::unistd::geteuid().as_raw());
-    let (mut count, mut waiting) = (0, Vec::new());
+    let mut count = 0;
+    let mut waiting = Vec::new();
     for connection in connections(at)? {
         if connection.owner == own {
             continue;

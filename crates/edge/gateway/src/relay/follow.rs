@@ -201,7 +201,8 @@ impl Relay {
         let Some(handler) = self.shared.cancels.clone() else {
             return;
         };
-        let (region, endpoint) = (region.clone(), endpoint.to_owned());
+        let region = region.clone();
+        let endpoint = endpoint.to_owned();
         let delivery = async move { handler.deliver(&endpoint, &region, target, packet).await };
         if let Err(error) = self.shared.control.spawn(delivery).await {
             tracing::debug!(%error, "a cancel request was not delivered");

@@ -18,7 +18,8 @@ impl Lanes {
         let handles = (0..count)
             .map(|number| {
                 let runtime = Builder::new_current_thread().enable_all().build()?;
-                let (handle, stop) = (runtime.handle().clone(), stop.clone());
+                let handle = runtime.handle().clone();
+                let stop = stop.clone();
                 std::thread::Builder::new()
                     .name(format!("relay-{number}"))
                     .spawn(move || runtime.block_on(stop.cancelled()))?;

@@ -70,7 +70,7 @@ async fn take_all(line: &Arc<Line>, listener: &TcpListener) {
 }
 
 /// Tries that may fail before somebody is told.
-const TRIES_BEFORE_TOLD: u32 = 3;
+const WARN_AFTER_TRIES: u32 = 3;
 
 /// Binds the endpoint's address, waiting for whoever holds it.
 async fn bind_at_last(line: &Line) -> TcpListener {
@@ -82,7 +82,7 @@ async fn bind_at_last(line: &Line) -> TcpListener {
         match bind(config.listens_at(line.at)).and_then(TcpListener::from_std) {
             Ok(listener) => return listener,
             // A renamed endpoint's port is free again a moment after its first try.
-            Err(error) if tries != TRIES_BEFORE_TOLD => {
+            Err(error) if tries != WARN_AFTER_TRIES => {
                 tries = tries.saturating_add(1);
                 tracing::debug!(endpoint = %line.id, at = %line.at, %error, "the address is still in use");
             }

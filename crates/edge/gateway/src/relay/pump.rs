@@ -57,7 +57,8 @@ pub(crate) async fn pump(
     to_backend: &AtomicU64,
     to_client: &AtomicU64,
 ) -> io::Result<First> {
-    let (mut up, mut down) = (Flow::default(), Flow::default());
+    let mut up = Flow::default();
+    let mut down = Flow::default();
     let mut first = None;
     poll_fn(|cx| {
         SCRATCH.with_borrow_mut(|scratch| {

@@ -72,7 +72,8 @@ fn own_block() -> u16 {
 
 fn world(change: impl FnOnce(&mut RelayConfig), cancels: Option<Arc<dyn CancelHandler>>) -> World {
     let held = own_block();
-    let (first, port_beyond) = (held + 1, held + BLOCK - 1);
+    let first = held + 1;
+    let port_beyond = held + BLOCK - 1;
     let mut config = RelayConfig {
         port_first: first,
         port_last: first + 9,
@@ -267,7 +268,8 @@ async fn a_reader_that_stops_stops_the_writer() {
         carried < TOTAL / 4,
         "{carried} bytes were taken from a writer nobody reads"
     );
-    let (mut total, mut buffer) = (0u64, vec![0; 1 << 16]);
+    let mut total = 0u64;
+    let mut buffer = vec![0; 1 << 16];
     loop {
         let read = timeout(DEADLINE, client.read(&mut buffer))
             .await
@@ -409,7 +411,8 @@ async fn connections_are_spread_and_only_those_to_a_target_that_went_are_cut() {
     let world = world(|_| {}, None);
     let one = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let two = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (at_one, at_two) = (one.local_addr().unwrap(), two.local_addr().unwrap());
+    let at_one = one.local_addr().unwrap();
+    let at_two = two.local_addr().unwrap();
     let port = world.reserve(0).unwrap();
     world.set_targets(port, &[at_one, at_two]).await;
     let mut clients = [client(port).await, client(port).await];

@@ -18,7 +18,7 @@ pub(crate) fn fake_key(number: u8) -> Key {
     format!("quorate-key-1.{number:064}").parse().unwrap()
 }
 
-pub(crate) fn history(id: u32, copy: u64) -> History {
+pub(crate) fn history(id: u32, copy: u64) -> ArchiveHistory {
     let stored = serde_json::json!({
         "id": id, "since": 1_000, "owns": [null, id], "inherited": [7], "copy": copy, "token": copy * 11,
     });
@@ -35,7 +35,7 @@ pub(crate) async fn archive_with(bytes: &'static [u8]) -> (TempDir, Archive) {
     (folder, archive)
 }
 
-async fn store(archive: &Archive, history: History, catalog: Draft) -> ObjectName {
+async fn store(archive: &Archive, history: ArchiveHistory, catalog: Draft) -> ObjectName {
     let region = "us-east-1".parse().unwrap();
     let name = name_of(&region, &history).unwrap();
     let bytes = CatalogCopy::encode(region, &history, catalog).unwrap();
@@ -61,7 +61,8 @@ fn damage(folder: &TempDir, name: &str) {
 async fn a_released_copy_gives_its_records_authority_and_object_keys() {
     let (_folder, archive) = archive_with(RELEASED).await;
     let copies = CatalogCopy::newest(&archive).await.unwrap();
-    let (copy, key) = (&copies[0], fake_key(1));
+    let copy = &copies[0];
+    let key = fake_key(1);
     assert_eq!(
         (copy.history.as_str(), copy.since.0, copy.token),
         ("0000002a", 1_000, 99)
@@ -72,7 +73,10 @@ async fn a_released_copy_gives_its_records_authority_and_object_keys() {
     );
     assert!(copy.list().unwrap().is_empty() && !copy.opens_with(&fake_key(2)));
     let catalog = copy.open(&key).unwrap();
-    assert_eq!(catalog.read(History::ID).unwrap(), Some(history(42, 9)));
+    assert_eq!(
+        catalog.read(ArchiveHistory::ID).unwrap(),
+        Some(history(42, 9))
+    );
     let secret: RegionSecret = catalog.read("folders").unwrap().unwrap();
     assert_eq!(secret.text, "fake secret");
     let office = Office::open(&catalog, &key).unwrap();
@@ -83,7 +87,7 @@ async fn a_released_copy_gives_its_records_authority_and_object_keys() {
 }
 
 #[tokio::test]
-async fn secrets_are_only_in_the_sealed_part_and_are_left_out_without_a_key() {
+async fn secrets_are_only_in_the_encrypted_part_and_are_left_out_without_a_key() {
     let (_folder, archive) = archive_with(RELEASED).await;
     let newest = async || CatalogCopy::newest(&archive).await.unwrap().remove(0);
     let mut catalog = newest().await.open(&fake_key(1)).unwrap();
@@ -100,7 +104,7 @@ async fn secrets_are_only_in_the_sealed_part_and_are_left_out_without_a_key() {
                 .changes_since(&Draft::default())
                 .is_empty()
         );
-        catalog.discard::<Sealing>(Sealing::ID);
+        catalog.discard::<ArchiveEncryption>(ArchiveEncryption::ID);
     }
 }
 
@@ -150,7 +154,7 @@ fn each_regions_last_history_is_chosen_unless_two_ran_side_by_side() {
                 written_at: UnixMillis(until),
                 token: 0,
                 backups: Vec::new(),
-                sealed: Vec::new(),
+                encrypted: Vec::new(),
             });
         let named = Vec::from_iter(named.iter().map(|name| String::from(*name)));
         let chosen = choose_histories(copies.collect(), &named).ok();

@@ -51,7 +51,8 @@ pub(super) async fn key(layout: &Layout, region: &GatewayRegion) -> anyhow::Resu
     const CHECK: &str = "archive key";
     const REMEDY: &str =
         "Run `quorate region archive-key` where the region was made, and keep that file elsewhere.";
-    let (path, name) = (layout.archive_key(), region.name());
+    let path = layout.archive_key();
+    let name = region.name();
     let file = path.display();
     Ok(match key_state(layout, &region.remote.catalog()).await? {
         KeyState::None => Finding::warning(

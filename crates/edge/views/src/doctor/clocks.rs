@@ -67,13 +67,14 @@ fn is_synchronised() -> Option<bool> {
 pub(super) async fn node_clocks(caller: &Caller, nodes: &[NodeStatus]) -> Finding {
     let mut apart = Vec::new();
     for node in nodes.iter().filter(|node| node.alive) {
-        let (before, asked) = (UnixMillis::now(), Instant::now());
+        let before = UnixMillis::now();
+        let asked = Instant::now();
         let answer = caller.call(&node.node, node.address, TIME, &(), ANSWER_TIMEOUT);
         let answer = answer.await.ok();
         let ms = answer.map(|theirs| apart_ms(before, asked.elapsed(), theirs));
         apart.push((node.node.clone(), ms));
     }
-    judge(&apart)
+    assess(&apart)
 }
 
 /// How far a time that was read during a call lies outside that call.
@@ -83,7 +84,7 @@ fn apart_ms(before: UnixMillis, took: Duration, theirs: UnixMillis) -> u64 {
     ahead.max(before.millis_since(theirs))
 }
 
-fn judge(apart: &[(NodeId, Option<u64>)]) -> Finding {
+fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
     const CHECK: &str = "node clocks";
     let told = apart.iter().filter_map(|(node, ms)| Some(((*ms)?, node)));
     match told.clone().max() {
@@ -129,8 +130,8 @@ mod tests {
     fn the_node_that_is_furthest_off_is_named() {
         let node = |name: &str, ms| (name.parse().unwrap(), ms);
         let near = [node("us-east-1a-1", Some(3)), node("us-east-1b-1", None)];
-        assert_eq!(judge(&near).level, Level::Ok);
-        let far = judge(&[near[0].clone(), node("us-east-1c-1", Some(90_000))]);
+        assert_eq!(assess(&near).level, Level::Ok);
+        let far = assess(&[near[0].clone(), node("us-east-1c-1", Some(90_000))]);
         assert_eq!(far.level, Level::Warning);
         assert!(far.found.contains("us-east-1c-1") && far.found.contains("90 s"));
     }

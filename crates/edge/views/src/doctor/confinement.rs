@@ -1,14 +1,14 @@
 //! Checks of how engines are kept apart, and whether their files can be sealed.
 
-use quorate_engines::Means;
-use quorate_engines::fscrypt::{Sealing, sealing_of};
+use quorate_engines::Mechanisms;
+use quorate_engines::fscrypt::{FolderEncryption, encryption_of};
 use quorate_engines::guard::GuardProgram;
 use quorate_folders::REMEDY;
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 
 use super::Finding;
-use super::rights::nearest_existing;
+use super::privileges::nearest_existing;
 
 /// The means that this host's nodes found at their last start. Before the first one, those that this process has.
 pub(super) fn confinement(layout: &Layout) -> Finding {
@@ -21,10 +21,10 @@ pub(super) fn confinement(layout: &Layout) -> Finding {
     // Another check reports a data folder that cannot be read.
     let notes =
         nodes.filter_map(|node| std::fs::read(Layout::confinement_note(&layout.node(&node))).ok());
-    let noted = notes.filter_map(|note| serde_json::from_slice::<Means>(&note).ok());
-    let weakest = noted.max_by_key(|means| means.gaps().len());
-    let means = match weakest.map_or_else(|| Means::probe(&GuardProgram::own()), Ok) {
-        Ok(means) => means,
+    let noted = notes.filter_map(|note| serde_json::from_slice::<Mechanisms>(&note).ok());
+    let weakest = noted.max_by_key(|mechanisms| mechanisms.gaps().len());
+    let mechanisms = match weakest.map_or_else(|| Mechanisms::probe(&GuardProgram::own()), Ok) {
+        Ok(mechanisms) => mechanisms,
         Err(error) => {
             return Finding::problem(
                 CHECK,
@@ -34,14 +34,17 @@ pub(super) fn confinement(layout: &Layout) -> Finding {
         }
     };
     let list = |wanted: bool| {
-        let named = means.named().into_iter().filter(|(_, has)| *has == wanted);
+        let named = mechanisms
+            .named()
+            .into_iter()
+            .filter(|(_, has)| *has == wanted);
         named.map(|(name, _)| name).collect::<Vec<_>>().join(", ")
     };
     let mut found = format!("In force: {}.", list(true));
     if !list(false).is_empty() {
         found += &format!(" Not available: {}.", list(false));
     }
-    match means.gaps().join(", ").as_str() {
+    match mechanisms.gaps().join(", ").as_str() {
         "" => Finding::ok(CHECK, found),
         gaps => Finding::warning(
             CHECK,
@@ -52,14 +55,17 @@ pub(super) fn confinement(layout: &Layout) -> Finding {
 }
 
 /// Nodes warn of each resource that is not sealed. So this warns only if the configuration asks for seals.
-pub(super) fn sealing(layout: &Layout, config: &Config) -> Finding {
+pub(super) fn encryption(layout: &Layout, config: &Config) -> Finding {
     const CHECK: &str = "engine files";
-    let lack = match sealing_of(nearest_existing(layout.root())) {
-        Ok(Sealing::Plain | Sealing::Sealed) => {
-            return Finding::ok(CHECK, "The file system seals those of encrypted resources.");
+    let lack = match encryption_of(nearest_existing(layout.root())) {
+        Ok(FolderEncryption::Plain | FolderEncryption::Encrypted) => {
+            return Finding::ok(
+                CHECK,
+                "The file system encrypts those of encrypted resources.",
+            );
         }
-        Ok(Sealing::Unsupported) => String::from("The file system cannot seal them."),
-        Err(error) => format!("It is unknown whether the file system can seal them: {error}."),
+        Ok(FolderEncryption::Unsupported) => String::from("The file system cannot encrypt them."),
+        Err(error) => format!("It is unknown whether the file system can encrypt them: {error}."),
     };
     match config.require_sealed_storage {
         true => Finding::warning(

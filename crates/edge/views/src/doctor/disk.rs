@@ -5,7 +5,7 @@ use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use quorate_installation::layout::Layout;
 
 use super::Finding;
-use super::rights::nearest_existing;
+use super::privileges::nearest_existing;
 
 const CHECK: &str = "disk";
 /// The logs of three nodes and one new database do not fit into less.
@@ -27,7 +27,7 @@ struct Disk {
 pub(super) fn disk(layout: &Layout) -> Finding {
     let folder = nearest_existing(layout.root());
     match statfs(folder) {
-        Ok(found) => judge(Disk {
+        Ok(found) => assess(Disk {
             free_bytes: found.blocks_available() * found.block_size().unsigned_abs(),
             free_files: (found.files() > 0).then(|| found.files_free()),
             is_memory: found.filesystem_type() == TMPFS_MAGIC,
@@ -40,8 +40,8 @@ pub(super) fn disk(layout: &Layout) -> Finding {
     }
 }
 
-fn judge(disk: Disk) -> Finding {
-    let remedy = "Make room, or choose a folder on another disk with --data.";
+fn assess(disk: Disk) -> Finding {
+    let remedy = "Free up space, or choose a folder on another disk with --data.";
     let free = match disk.free_bytes >> 30 {
         0..10 => format!("{} MiB", disk.free_bytes >> 20),
         gib => format!("{gib} GiB"),
@@ -67,7 +67,7 @@ mod tests {
     use crate::doctor::Level;
 
     #[test]
-    fn a_disk_without_room_for_bytes_or_files_is_a_problem() {
+    fn a_disk_without_space_for_bytes_or_files_is_a_problem() {
         for (free_mib, free_files, is_memory, level) in [
             (50_000, None, false, Level::Ok),
             (1_000, Some(100_000), false, Level::Warning),
@@ -80,7 +80,7 @@ mod tests {
                 free_files,
                 is_memory,
             };
-            assert_eq!(judge(disk).level, level, "{disk:?}");
+            assert_eq!(assess(disk).level, level, "{disk:?}");
         }
     }
 }

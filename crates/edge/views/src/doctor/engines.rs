@@ -85,10 +85,8 @@ pub fn engines(layout: &Layout, config: &Config) -> Vec<Finding> {
         .map(|all| all.into_iter().map(|i| i.version).collect());
     let mariadb = of_mysql(Flavour::Mariadb, &config.mariadb_bin_dirs);
     let mysql = of_mysql(Flavour::Mysql, &config.mysql_bin_dirs);
-    let (redis, valkey) = (
-        of_redis(RedisFlavour::Redis),
-        of_redis(RedisFlavour::Valkey),
-    );
+    let redis = of_redis(RedisFlavour::Redis);
+    let valkey = of_redis(RedisFlavour::Valkey);
 
     let postgres = engine(
         "PostgreSQL",

@@ -7,7 +7,7 @@ use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 
-use super::{Finding, archive, clocks, confinement, disk, engines, kernel, ports, rights};
+use super::{Finding, archive, clocks, confinement, disk, engines, kernel, ports, privileges};
 use crate::status::{RegionStatus, region_status};
 
 /// Checks this host, and the regions that it belongs to.
@@ -17,11 +17,11 @@ pub async fn examine(layout: &Layout, config: &Config) -> Vec<Finding> {
     findings.extend([
         kernel::kernel(),
         engines::aurora(),
-        rights::data_folder(layout),
-        rights::account(layout, config),
+        privileges::data_folder(layout),
+        privileges::account(layout, config),
         confinement::confinement(layout),
-        confinement::sealing(layout, config),
-        rights::open_files(),
+        confinement::encryption(layout, config),
+        privileges::open_files(),
         disk::disk(layout),
     ]);
     let regions = layout.regions();
@@ -61,7 +61,7 @@ async fn of_region(layout: &Layout, name: &RegionName) -> anyhow::Result<Vec<Fin
     ];
     for node in &status.nodes {
         findings.extend(node.warnings.iter().map(|(subject, warning)| {
-            let remedy = match subject.starts_with(quorate_folders::UNSEALED) {
+            let remedy = match subject.starts_with(quorate_folders::UNENCRYPTED) {
                 true => "docs/encryption.md has the steps.",
                 false => "docs/disasters.md has the steps.",
             };

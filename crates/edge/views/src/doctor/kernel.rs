@@ -1,6 +1,6 @@
 //! The features that an older Linux lacks.
 
-use quorate_rds::catalogue::version_key;
+use quorate_rds::offerings::version_key;
 
 use super::Finding;
 

@@ -11,7 +11,7 @@ mod examination;
 mod finding;
 mod kernel;
 mod ports;
-mod rights;
+mod privileges;
 mod root_key;
 mod tls;
 

@@ -19,16 +19,16 @@ pub(super) fn root_key(layout: &Layout) -> Option<Finding> {
     Some(if !all_have_one {
         Finding::warning(
             CHECK,
-            "There is none, so the keys of sealed data lie beside that data.",
+            "There is none, so the keys of encrypted data lie beside that data.",
             "Set `root_key` in the configuration, and restart.",
         )
     } else if layout.archive_key().exists() {
         Finding::warning(
             CHECK,
-            "It seals the nodes' data keys, but the key of the backups lies in the data folder.",
+            "It encrypts the nodes' data keys, but the key of the backups lies in the data folder.",
             format!("Move {} to a safe place.", layout.archive_key().display()),
         )
     } else {
-        Finding::ok(CHECK, "It seals the nodes' data keys.")
+        Finding::ok(CHECK, "It encrypts the nodes' data keys.")
     })
 }

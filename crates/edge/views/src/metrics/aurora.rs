@@ -119,7 +119,8 @@ fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolume)]) {
         .iter()
         .flat_map(|(labels, volume)| {
             volume.segments().filter_map(move |(group, segment)| {
-                let (copy, node) = (segment.copy, &segment.node);
+                let copy = segment.copy;
+                let node = &segment.node;
                 let own = format!("group=\"{group}\",segment=\"{copy}\",node=\"{node}\"");
                 Some((format!("{{{labels},{own}}}"), segment.behind?))
             })

@@ -40,7 +40,8 @@ pub async fn record_status(
         recorder: recorder.clone(),
         seen: Default::default(),
     };
-    let (view, mut recorded_s) = (remote.catalog().view().clone(), 0);
+    let view = remote.catalog().view().clone();
+    let mut recorded_s = 0;
     loop {
         tokio::time::sleep(recorder.period().1.min(Duration::from_secs(1))).await;
         let sample = async {
@@ -89,10 +90,8 @@ impl Figures {
             figures.of_member(member, replica_clusters.contains(&member.resource));
         }
         for volume in &status.volumes {
-            let (cluster, used) = (
-                [Subject::new("AWS/RDS").with("DBClusterIdentifier", &volume.cluster)],
-                used_bytes(volume),
-            );
+            let cluster = [Subject::new("AWS/RDS").with("DBClusterIdentifier", &volume.cluster)];
+            let used = used_bytes(volume);
             figures.add(
                 &cluster,
                 "VolumeBytesUsed",
@@ -132,10 +131,8 @@ impl Figures {
     fn of_member(&mut self, member: &ResourceStatus, is_of_replica: bool) {
         let cluster = matches!(member.role, "writer" | "reader")
             .then_some((member.resource.as_str(), member.role == "writer"));
-        let (subjects, lag_ms) = (
-            metric_subjects(&member.id, cluster),
-            member.lag_ms.map(|ms| ms as f64),
-        );
+        let subjects = metric_subjects(&member.id, cluster);
+        let lag_ms = member.lag_ms.map(|ms| ms as f64);
         let lag_s = lag_ms.map(|ms| ms / 1_000.0);
         self.add(
             &subjects,
@@ -212,7 +209,8 @@ pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Batch>)
                         .map(|(name, value)| format!("{name}={value}")),
                 )
                 .join(" ");
-                let (namespace, value) = (&of.namespace, if is_sum { sum } else { sum / count });
+                let namespace = &of.namespace;
+                let value = if is_sum { sum } else { sum / count };
                 let _ = writeln!(
                     page,
                     "{name}{{region=\"{region}\",namespace=\"{namespace}\",metric=\"{metric}\",dimensions=\"{dimensions}\"}} {value}"

@@ -183,7 +183,8 @@ fn durations(page: &mut String, counts: &[Counts]) {
                 "{NAME}_bucket{{operation=\"{operation}\",le=\"{bound}\"}} {within}"
             );
         }
-        let (count, sum) = (counts.count, seconds(counts.sum_us));
+        let count = counts.count;
+        let sum = seconds(counts.sum_us);
         let _ = writeln!(
             page,
             "{NAME}_bucket{{operation=\"{operation}\",le=\"+Inf\"}} {count}\n\

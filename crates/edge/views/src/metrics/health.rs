@@ -41,7 +41,7 @@ const DISK_SIZE: Family = (
 );
 const BACKUP_LAG: Family = (
     "backup_lag_seconds",
-    "Age of the latest moment to which the resource can be restored.",
+    "Age of the latest point in time to which the resource can be restored.",
 );
 const BACKUP_FAILING: Family = (
     "backup_failing",
@@ -63,11 +63,13 @@ impl Samples {
     ) -> Result<Samples, CatalogError> {
         let mut samples = Samples(vec![(CATALOG_UP, String::new(), 1)]);
         for session in remote.sessions().await?.sessions {
-            let (labels, disk) = (format!(",node=\"{}\"", session.node), Disk::of(&session));
+            let labels = format!(",node=\"{}\"", session.node);
+            let disk = Disk::of(&session);
             samples.add(DISK_FREE, &labels, disk.as_ref().map(|d| d.free_bytes));
             samples.add(DISK_SIZE, &labels, disk.map(|d| d.size_bytes));
         }
-        let (catalog, now) = (remote.catalog(), UnixMillis::now());
+        let catalog = remote.catalog();
+        let now = UnixMillis::now();
         for resource in Resource::all(status, catalog.view())? {
             if !resource.is_at_rest() {
                 let copies = (resource.copies(), resource.copies_ready());

@@ -52,7 +52,8 @@ impl ProtectionWatch {
             .iter()
             .filter(|it| !it.is_at_rest())
         {
-            let (ready, all) = (resource.copies_ready(), resource.copies());
+            let ready = resource.copies_ready();
+            let all = resource.copies();
             let mut checks = vec![(
                 "copies",
                 ready < all,

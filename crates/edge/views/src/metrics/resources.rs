@@ -39,7 +39,8 @@ pub struct Resource {
 impl Resource {
     /// The resources of a region.
     pub fn all(region: &RegionStatus, view: &View) -> Result<Vec<Resource>, CatalogError> {
-        let (instances, caches) = (view.list::<Instance>()?, view.list::<Cache>()?);
+        let instances = view.list::<Instance>()?;
+        let caches = view.list::<Cache>()?;
         let alone = instances.iter().filter(|i| cluster_named(&i.id).is_none());
         Ok(alone
             .map(|instance| of_instance(region, instance))

@@ -48,7 +48,7 @@ pub(super) fn cluster(stored: &Stored<Cluster>) -> ClusterStatus {
     let cluster = &stored.record;
     ClusterStatus {
         id: stored.id.clone(),
-        status: cluster.status_told().to_owned(),
+        status: cluster.reported_status().to_owned(),
         engine_version: cluster.settings.engine_version.clone(),
         epoch: cluster.epoch,
         serving: cluster.is_serving(),

@@ -8,12 +8,14 @@ use super::region::ResourceStatus;
 
 /// A cluster's own row; none for an instance of its own.
 pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
-    let (instance, id) = (&stored.record, cluster_named(&stored.id)?);
-    let (form, topology) = (instance.cluster.as_ref()?, &instance.topology);
+    let instance = &stored.record;
+    let id = cluster_named(&stored.id)?;
+    let form = instance.cluster.as_ref()?;
+    let topology = &instance.topology;
     let name = |node| form.instance_on(node).map(|its| its.id.clone());
     Some(ClusterStatus {
         id: id.to_owned(),
-        status: instance.status_told().to_owned(),
+        status: instance.reported_status().to_owned(),
         engine_version: instance.settings.engine_version.clone(),
         epoch: topology.epoch,
         serving: topology.is_serving(),
@@ -29,7 +31,8 @@ pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
 
 /// A member's row as that of the DB instance that it is to users.
 pub(super) fn named(stored: &Stored<Instance>, row: ResourceStatus) -> ResourceStatus {
-    let (instance, node) = (&stored.record, row.node.as_ref());
+    let instance = &stored.record;
+    let node = row.node.as_ref();
     let form = instance.cluster.as_ref();
     let Some((its, node)) = form
         .zip(node)

@@ -13,7 +13,7 @@ use quorate_rds::api::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MU
 use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{Instance, name_told};
+use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::proxies::Proxy;
 
 /// A DB instance, a DB cluster, a DB proxy, a blue/green deployment, a global cluster or a cache.
@@ -58,16 +58,16 @@ pub(super) fn of_instance(stored: &Stored<Instance>) -> Outline {
         None => ("instance", &INSTANCES),
     };
     Outline {
-        id: name_told(&stored.id).to_owned(),
+        id: reported_name(&stored.id).to_owned(),
         name: None,
         kind,
         engine: instance.settings.engine.clone(),
         version: instance.settings.engine_version.clone(),
-        status: instance.status_told().to_owned(),
+        status: instance.reported_status().to_owned(),
         source: instance
             .source
             .as_deref()
-            .map(|id| name_told(id).to_owned()),
+            .map(|id| reported_name(id).to_owned()),
         is_serving: instance.topology.is_serving(),
         endpoint: Some(instance.endpoint),
         without_effect: names(
@@ -97,7 +97,7 @@ pub(super) fn of_cluster(stored: &Stored<Cluster>) -> Outline {
         kind: "aurora",
         engine: cluster.settings.engine.clone(),
         version: cluster.settings.engine_version.clone(),
-        status: cluster.status_told().to_owned(),
+        status: cluster.reported_status().to_owned(),
         source: None,
         is_serving: cluster.is_serving(),
         endpoint: Some(cluster.endpoints.writer),

@@ -11,7 +11,7 @@ use quorate_elasticache::model::{Cache, Sentinel, Watched};
 use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::{Cluster, Volume};
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{Instance, MemberReport, Role, name_told};
+use quorate_rds::model::{Instance, MemberReport, Role, reported_name};
 use quorate_rds::proxies::Proxy;
 
 use super::caches;
@@ -238,10 +238,10 @@ fn members<'a>(
         };
         let row = ResourceStatus {
             id: stored.id.clone(),
-            resource: name_told(&stored.id).to_owned(),
+            resource: reported_name(&stored.id).to_owned(),
             shard: None,
             kind: "db-instance",
-            status: instance.status_told().to_owned(),
+            status: instance.reported_status().to_owned(),
             role,
             node: Some(node.clone()),
             zone: Some(node.zone()),

@@ -379,7 +379,8 @@ mod tests {
 
     #[test]
     fn segments_of_a_node_that_does_not_tell_are_away() {
-        let (a, b) = (node('a'), node('b'));
+        let a = node('a');
+        let b = node('b');
         let reports = [
             (&a, told([(0, 100), (1, 90)])),
             (&b, told([(2, 100), (3, 100)])),

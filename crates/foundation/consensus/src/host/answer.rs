@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use crate::group::GroupError;
 use crate::host::cell::Cell;
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::ANSWER_TIMEOUT;
 use crate::host::hosting::{CAUGHT_UP_WITHIN, Host};
 use crate::host::messages::{
@@ -122,7 +122,7 @@ impl Host {
     async fn take_piece(&self, piece: Piece) -> Result<(), String> {
         self.check_snapshot(piece.from, piece.group)?;
         for cell in self.registry.all() {
-            cell.look
+            cell.poll
                 .lock()
                 .expect("no holder panics")
                 .note_refilling(piece.from);
@@ -184,8 +184,8 @@ impl Cell {
                 match self.raft.append_entries(rpc).await {
                     Ok(answer) => {
                         if answer.is_success() {
-                            let mut look = self.look.lock().expect("no holder panics");
-                            look.note_followed(leader, from.incarnation);
+                            let mut poll = self.poll.lock().expect("no holder panics");
+                            poll.note_followed(leader, from.incarnation);
                             // It gave way, and another leads.
                             self.stay();
                         }
@@ -196,7 +196,7 @@ impl Cell {
             }
             Ask::Vote(rpc) => self.answer_vote(rpc).await,
             Ask::Confirm(leader) => {
-                if self.log.guard().promise(leader, Moment::now()) {
+                if self.log.guard().promise(leader, BootTime::now()) {
                     Answer::Done
                 } else {
                     Answer::Refused(String::from("this replica follows another leader"))
@@ -225,7 +225,7 @@ impl Cell {
         if !self
             .log
             .guard()
-            .vote_waits(candidate, Moment::now())
+            .vote_waits(candidate, BootTime::now())
             .is_zero()
         {
             return Answer::Vote(VoteResponse {
@@ -287,8 +287,8 @@ impl Cell {
         /// Longest wait for the leader's answer.
         const ASIDE: Duration = Duration::from_millis(100);
         let Some(leader) = leader else {
-            let look = self.look.lock().expect("no holder panics");
-            return !look.is_outranked();
+            let poll = self.poll.lock().expect("no holder panics");
+            return !poll.is_outranked();
         };
         let post = self.hub.post(&leader);
         let give_way = post.ask(self.id, Ask::Yield(self.hub.own.clone()));

@@ -240,8 +240,10 @@ impl RaftStateMachine<Types> for Applied {
             last: meta.last_log_id,
             membership: meta.last_membership.clone(),
         };
-        let (machine, bytes) = (self.machine.clone(), mark.to_bytes());
-        let (kept, group) = (self.kept.clone(), self.group);
+        let machine = self.machine.clone();
+        let bytes = mark.to_bytes();
+        let kept = self.kept.clone();
+        let group = self.group;
         let load = move || {
             kept.keep(group, *snapshot, &bytes)?;
             kept.load(group, &*machine)
@@ -251,7 +253,8 @@ impl RaftStateMachine<Types> for Applied {
             .and_then(|loaded| loaded)
             .and_then(|()| self.log.note_flushed(meta))
             .map_err(|e| self.machine_failed(&e))?;
-        let (kept, group) = (self.kept.clone(), self.group);
+        let kept = self.kept.clone();
+        let group = self.group;
         let dropped = blocking::run(move || kept.drop_kept(group)).await;
         dropped
             .and_then(|dropped| dropped)

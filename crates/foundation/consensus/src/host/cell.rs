@@ -13,14 +13,14 @@ use tokio::task::AbortHandle;
 use crate::first_election::FirstElection;
 use crate::group::{GroupError, Leadership};
 use crate::host::applied::FlushPace;
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::Origin;
 use crate::host::hosted_group::Progress;
 use crate::host::log::GroupLog;
-use crate::host::look::Look;
 use crate::host::machine::DurableMachine;
 use crate::host::messages::{Answer, Ask};
 use crate::host::poison::Poison;
+use crate::host::poll::LeaderWatch;
 use crate::host::post::Hub;
 use crate::host::proposer::Proposal;
 use crate::host::types::{GroupId, LeaderId, LogId, Raft};
@@ -41,11 +41,11 @@ pub(crate) struct Probe {
 
 impl Probe {
     pub(crate) fn is_wanted(&self) -> bool {
-        Moment::now().0 < self.until.load(Ordering::Relaxed)
+        BootTime::now().0 < self.until.load(Ordering::Relaxed)
     }
 
     fn want(&self) {
-        let until = Moment::now() + PROBE_TIME;
+        let until = BootTime::now() + PROBE_TIME;
         self.until.store(until.0, Ordering::Relaxed);
     }
 }
@@ -53,7 +53,7 @@ impl Probe {
 /// To whom a leader gives way, and until when.
 struct Yielding {
     to: Option<Voter>,
-    until: Moment,
+    until: BootTime,
 }
 
 /// One group's replica.
@@ -69,7 +69,7 @@ pub(crate) struct Cell {
     pub(crate) origin: Option<Origin>,
     pub(crate) probe: Arc<Probe>,
     pub(crate) first_election: Arc<FirstElection>,
-    pub(crate) look: Mutex<Look>,
+    pub(crate) poll: Mutex<LeaderWatch>,
     /// One round of confirmations at a time: who waits for it finds the lease that it brought.
     pub(crate) round: tokio::sync::Mutex<()>,
     pub(crate) renewing: AtomicBool,
@@ -97,7 +97,7 @@ pub(crate) struct Parts {
     pub(crate) origin: Option<Origin>,
     pub(crate) probe: Arc<Probe>,
     pub(crate) first_election: Arc<FirstElection>,
-    pub(crate) look: Look,
+    pub(crate) poll: LeaderWatch,
     pub(crate) proposals: mpsc::Sender<Proposal>,
 }
 
@@ -125,7 +125,7 @@ impl Cell {
             origin: parts.origin,
             probe: parts.probe,
             first_election: parts.first_election,
-            look: Mutex::new(parts.look),
+            poll: Mutex::new(parts.poll),
             round: tokio::sync::Mutex::new(()),
             renewing: AtomicBool::new(false),
             proposals: parts.proposals,
@@ -161,7 +161,7 @@ impl Cell {
         let server = self.server.borrow();
         if server.state == ServerState::Leader {
             return match &*self.yielding() {
-                Some(yielding) if Moment::now() < yielding.until => {
+                Some(yielding) if BootTime::now() < yielding.until => {
                     Err(GroupError::NotLeader(yielding.to.clone()))
                 }
                 _ => Ok(server.vote.leader_id),
@@ -220,8 +220,8 @@ impl Cell {
     /// Stops leading for a while, in favour of another voter, or for good when there is none.
     pub(crate) fn give_way(&self, to: Option<Voter>) {
         let until = match to {
-            Some(_) => Moment::now() + YIELD_TIME,
-            None => Moment(u64::MAX),
+            Some(_) => BootTime::now() + YIELD_TIME,
+            None => BootTime(u64::MAX),
         };
         *self.yielding() = Some(Yielding { to, until });
         self.log.guard().drop_lease();

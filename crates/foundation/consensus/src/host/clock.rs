@@ -17,20 +17,20 @@ const SIMULATED_BOOT: Duration = Duration::from_secs(3_600);
 
 /// A moment of this machine's boot clock, in nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub(crate) struct Moment(pub(crate) u64);
+pub(crate) struct BootTime(pub(crate) u64);
 
-impl Moment {
+impl BootTime {
     /// This moment. A leader that was suspended must find its lease run out, so the clock is not `CLOCK_MONOTONIC`.
-    pub(crate) fn now() -> Moment {
+    pub(crate) fn now() -> BootTime {
         if let Some(from) = SIMULATED_FROM.get() {
-            return Moment((SIMULATED_BOOT + from.elapsed()).as_nanos() as u64);
+            return BootTime((SIMULATED_BOOT + from.elapsed()).as_nanos() as u64);
         }
         let time = clock_gettime(ClockId::CLOCK_BOOTTIME).expect("Linux has a boot clock");
-        Moment(Duration::from(time).as_nanos() as u64)
+        BootTime(Duration::from(time).as_nanos() as u64)
     }
 
     /// How long after `earlier` this is; nothing when it is before it.
-    pub(crate) fn since(self, earlier: Moment) -> Duration {
+    pub(crate) fn since(self, earlier: BootTime) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 }
@@ -46,18 +46,18 @@ pub(crate) fn is_simulated() -> bool {
     SIMULATED_FROM.get().is_some()
 }
 
-impl Add<Duration> for Moment {
-    type Output = Moment;
+impl Add<Duration> for BootTime {
+    type Output = BootTime;
 
-    fn add(self, time: Duration) -> Moment {
-        Moment(self.0 + time.as_nanos() as u64)
+    fn add(self, time: Duration) -> BootTime {
+        BootTime(self.0 + time.as_nanos() as u64)
     }
 }
 
-impl Sub<Duration> for Moment {
-    type Output = Moment;
+impl Sub<Duration> for BootTime {
+    type Output = BootTime;
 
-    fn sub(self, time: Duration) -> Moment {
-        Moment(self.0.saturating_sub(time.as_nanos() as u64))
+    fn sub(self, time: Duration) -> BootTime {
+        BootTime(self.0.saturating_sub(time.as_nanos() as u64))
     }
 }

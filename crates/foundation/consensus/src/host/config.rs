@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use crate::host::faults::Faults;
 use crate::types::{Voter, VoterId};
@@ -39,7 +39,7 @@ pub(crate) const REELECT_MS: std::ops::Range<u64> = 20..320;
 /// How much longer a replica waits that was seen to have less of the log than others.
 pub(crate) const OUTRANKED_FACTOR: u32 = 3;
 /// How often the host looks for groups that need an election.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
+pub(crate) const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// Proposals that wait in one group; more are refused as unavailable.
 pub(crate) const PROPOSALS_WAITING_MAX: usize = 8_192;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::types::VoterId;
 
 /// What a replica knows about who leads its group.
@@ -11,16 +11,16 @@ pub(crate) enum Seen {
     /// This replica leads, or has no vote in the group.
     NotMine,
     /// Nobody leads, since this moment.
-    Nobody { since: Moment },
+    Nobody { since: BootTime },
     /// Another leads that is no voter any more, since this moment: it will not stay.
-    Leaving { since: Moment },
+    Leaving { since: BootTime },
     /// Another leads.
     Leader {
         leader: VoterId,
         /// When its host was last heard.
-        heard: Moment,
+        heard: BootTime,
         /// Its host was started again after it was followed, or its process has ended: either ends leadership.
-        gone: Option<Moment>,
+        gone: Option<BootTime>,
     },
 }
 
@@ -36,11 +36,11 @@ pub(crate) struct Patience {
 /// Whether to ask for votes, `asked` being when this replica last did.
 pub(crate) fn decide_to_campaign(
     seen: &Seen,
-    asked: Moment,
+    asked: BootTime,
     patience: Patience,
-    now: Moment,
+    now: BootTime,
 ) -> bool {
-    let past = |since: Moment, wait: Duration| now.since(since.max(asked)) >= wait;
+    let past = |since: BootTime, wait: Duration| now.since(since.max(asked)) >= wait;
     match seen {
         Seen::NotMine => false,
         Seen::Nobody { since } | Seen::Leaving { since } => past(*since, patience.silence),
@@ -60,8 +60,8 @@ mod tests {
         restart: Duration::from_millis(100),
     };
 
-    fn at(ms: u64) -> Moment {
-        Moment::default() + Duration::from_millis(ms)
+    fn at(ms: u64) -> BootTime {
+        BootTime::default() + Duration::from_millis(ms)
     }
 
     fn leader(heard: u64, gone: Option<u64>) -> Seen {

@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::{LEASE, PROMISE};
 use crate::host::types::{LeaderId, Vote};
 
@@ -16,25 +16,25 @@ use crate::host::types::{LeaderId, Vote};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Guard {
     following: Option<LeaderId>,
-    promised_until: Moment,
-    lease: Option<(LeaderId, Moment)>,
+    promised_until: BootTime,
+    lease: Option<(LeaderId, BootTime)>,
     /// Raised when a lease is given up before its time, so that permits drawn from it are void.
     epoch: u64,
 }
 
 impl Guard {
     /// After a start. Promises are not on disk: whoever has voted before may have promised, just before it ended.
-    pub(crate) fn opened(vote: Option<&Vote>, now: Moment) -> Guard {
+    pub(crate) fn opened(vote: Option<&Vote>, now: BootTime) -> Guard {
         Guard {
             following: vote.map(|vote| vote.leader_id),
-            promised_until: vote.map_or(Moment::default(), |_| now + PROMISE),
+            promised_until: vote.map_or(BootTime::default(), |_| now + PROMISE),
             lease: None,
             epoch: 0,
         }
     }
 
     /// Promises `leader` to vote for nobody else, if it is the one that is followed.
-    pub(crate) fn promise(&mut self, leader: LeaderId, now: Moment) -> bool {
+    pub(crate) fn promise(&mut self, leader: LeaderId, now: BootTime) -> bool {
         if self.following != Some(leader) {
             return false;
         }
@@ -43,7 +43,7 @@ impl Guard {
     }
 
     /// How long a vote for `candidate` has to wait for a promise to run out.
-    pub(crate) fn vote_waits(&self, candidate: LeaderId, now: Moment) -> Duration {
+    pub(crate) fn vote_waits(&self, candidate: LeaderId, now: BootTime) -> Duration {
         if self.following == Some(candidate) {
             return Duration::ZERO;
         }
@@ -52,7 +52,7 @@ impl Guard {
 
     /// Before `vote` is saved: from here on nobody below it is promised anything. Returns how long the saving has to
     /// wait. A committed vote does not wait: a quorum gave it already, and that quorum held no promise.
-    pub(crate) fn begin_vote(&mut self, vote: &Vote, now: Moment) -> Duration {
+    pub(crate) fn begin_vote(&mut self, vote: &Vote, now: BootTime) -> Duration {
         let wait = if vote.committed {
             Duration::ZERO
         } else {
@@ -66,7 +66,7 @@ impl Guard {
     }
 
     /// A quorum promised itself to `leader`, which is this replica and asked at `asked`.
-    pub(crate) fn extend_lease(&mut self, leader: LeaderId, asked: Moment) {
+    pub(crate) fn extend_lease(&mut self, leader: LeaderId, asked: BootTime) {
         if self.following != Some(leader) {
             return;
         }
@@ -78,7 +78,7 @@ impl Guard {
     }
 
     /// Until when `leader`, which is this replica, may read, and the epoch of that right.
-    pub(crate) fn lease(&self, leader: LeaderId, now: Moment) -> Option<(Moment, u64)> {
+    pub(crate) fn lease(&self, leader: LeaderId, now: BootTime) -> Option<(BootTime, u64)> {
         match self.lease {
             Some((holder, until)) if holder == leader && now < until => Some((until, self.epoch)),
             _ => None,

@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::group::{GroupError, Leadership};
 use crate::host::cell::Cell;
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::hosting::CAUGHT_UP_WITHIN;
 use crate::host::messages::{Answer, Ask};
 use crate::host::proposer::Proposal;
@@ -160,7 +160,7 @@ impl HostedGroup {
             return false;
         };
         let guard = self.cell.log.guard();
-        guard.lease(leader, Moment::now()).is_some()
+        guard.lease(leader, BootTime::now()).is_some()
     }
 
     /// The voters and learners, as this replica knows them.

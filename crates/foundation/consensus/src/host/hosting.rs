@@ -23,10 +23,10 @@ use crate::host::config::{
 use crate::host::hosted_group::HostedGroup;
 use crate::host::kept_snapshot::KeptSnapshots;
 use crate::host::log::{GroupLog, LogDisk, SharedLog};
-use crate::host::look::Look;
 use crate::host::machine::DurableMachine;
 use crate::host::network::Network;
 use crate::host::poison::Poison;
+use crate::host::poll::LeaderWatch;
 use crate::host::post::Hub;
 use crate::host::receive_snapshot::Incoming;
 use crate::host::registry::Registry;
@@ -178,7 +178,7 @@ impl Host {
         });
         let mut tasks = host.tasks.lock().await;
         tasks.spawn(upkeep::pulse(host.hub.clone(), host.config.pulse_ms));
-        tasks.spawn(upkeep::look(host.hub.clone(), host.poison.clone()));
+        tasks.spawn(upkeep::poll(host.hub.clone(), host.poison.clone()));
         tasks.spawn(upkeep::sweep(host.hub.clone(), host.incoming.clone()));
         tasks.spawn(upkeep::flush(host.registry.clone(), host.flush.clone()));
         drop(tasks);
@@ -225,7 +225,9 @@ impl Host {
     ) -> Result<HostedGroup, GroupError> {
         self.poison.check().map_err(unavailable)?;
         let _starting = self.begin_start(id)?;
-        let (own, shared, opening) = (self.hub.pulse.from, self.log.clone(), machine.clone());
+        let own = self.hub.pulse.from;
+        let shared = self.log.clone();
+        let opening = machine.clone();
         let kept = self.kept.clone();
         let opened = move || open_replica(id, own, shared, &kept, &*opening, birth);
         let opened = blocking::run(opened).await;
@@ -314,7 +316,7 @@ impl Host {
         let cell = Arc::new(Cell::new(Parts {
             id,
             hub: self.hub.clone(),
-            look: Look::new(own, raft.server_metrics(), &self.config, forms, log.vote()),
+            poll: LeaderWatch::new(own, raft.server_metrics(), &self.config, forms, log.vote()),
             raft,
             log,
             machine,
@@ -374,7 +376,8 @@ impl Host {
     pub async fn remove_group(&self, id: GroupId) -> Result<(), GroupError> {
         self.stop_group(id).await;
         let _starting = self.begin_start(id)?;
-        let (own, shared) = (self.hub.pulse.from, self.log.clone());
+        let own = self.hub.pulse.from;
+        let shared = self.log.clone();
         let opened = blocking::run(move || GroupLog::open(id, own, shared)).await;
         let log = opened.map_err(unavailable)?.map_err(unavailable)?;
         log.forget().await.map_err(unavailable)?;
@@ -464,7 +467,9 @@ async fn open_folder(
     poison: &Arc<Poison>,
     config: &HostConfig,
 ) -> Result<(SharedLog, Incoming, KeptSnapshots), GroupError> {
-    let (folder, poison, faults) = (folder.to_owned(), poison.clone(), config.faults.clone());
+    let folder = folder.to_owned();
+    let poison = poison.clone();
+    let faults = config.faults.clone();
     let cipher = config.cipher.clone();
     let open = move || {
         std::fs::create_dir_all(&folder).map_err(unavailable)?;

@@ -13,7 +13,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use crate::host::applied::Mark;
 use crate::host::machine::DurableMachine;

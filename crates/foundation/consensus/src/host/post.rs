@@ -12,7 +12,7 @@ use tokio::sync::{oneshot, watch};
 
 use quorate_region::transport::CallError;
 
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::{
     APPEND_BYTES_MAX, APPEND_TIMEOUT_MS, BUNDLE_MESSAGES_MAX, BUNDLES_IN_FLIGHT_MAX,
     MESSAGES_WAITING_MAX, NOTICE_AGAIN_AFTER,
@@ -40,12 +40,12 @@ pub(crate) struct Counters {
 /// When a peer was heard, and which start of it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Heard {
-    pub(crate) at: Moment,
+    pub(crate) at: BootTime,
     pub(crate) incarnation: Option<u64>,
     /// When this start of it was first heard.
-    pub(crate) started: Moment,
+    pub(crate) started: BootTime,
     /// When its process was seen to have ended; none once it is heard again.
-    pub(crate) ended: Option<Moment>,
+    pub(crate) ended: Option<BootTime>,
 }
 
 /// What all ways of a host share.
@@ -180,16 +180,16 @@ impl Post {
 
     /// Notes that the peer's process has ended.
     pub(crate) fn note_ended(&self) {
-        let now = Moment::now();
+        let now = BootTime::now();
         self.heard.send_modify(|heard| heard.ended = Some(now));
     }
 
     fn note_heard(&self, incarnation: u64) -> bool {
-        let now = Moment::now();
+        let now = BootTime::now();
         let mut restarted = false;
         self.heard.send_modify(|heard| {
             heard.at = now;
-            let is_there = |ended: Moment| now.since(ended) >= ON_ITS_WAY;
+            let is_there = |ended: BootTime| now.since(ended) >= ON_ITS_WAY;
             heard.ended = heard.ended.filter(|ended| !is_there(*ended));
             if heard.incarnation != Some(incarnation) {
                 restarted = true;
@@ -202,8 +202,9 @@ impl Post {
 
     /// Waits until the peer is heard; at once when it was not long ago, or never yet.
     pub(crate) async fn reachable(&self, silence: Duration) {
-        let fresh =
-            |heard: &Heard| heard.incarnation.is_none() || Moment::now().since(heard.at) < silence;
+        let fresh = |heard: &Heard| {
+            heard.incarnation.is_none() || BootTime::now().since(heard.at) < silence
+        };
         // The sender lives as long as this.
         let _ = self.heard.subscribe().wait_for(fresh).await;
     }
@@ -417,8 +418,8 @@ impl Post {
         if let Some(hub) = self.hub.upgrade()
             && let Some(cell) = hub.registry.get(group)
         {
-            let mut look = cell.look.lock().expect("no holder panics");
-            look.note_outranked();
+            let mut poll = cell.poll.lock().expect("no holder panics");
+            poll.note_outranked();
         }
     }
 

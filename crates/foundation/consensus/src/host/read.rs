@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 use crate::group::GroupError;
 use crate::host::cell::Cell;
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::{CONFIRM_TIMEOUT, LEASE, LEASE_RENEWED_BELOW};
 use crate::host::messages::{Answer, Ask};
 use crate::host::types::{LeaderId, StoredMembership};
@@ -29,7 +29,7 @@ pub struct ReadPermit {
     cell: Arc<Cell>,
     leader: LeaderId,
     epoch: u64,
-    until: Moment,
+    until: BootTime,
 }
 
 impl ReadPermit {
@@ -37,7 +37,7 @@ impl ReadPermit {
     /// its permit run out.
     #[must_use]
     pub fn still_valid(&self) -> bool {
-        Moment::now() < self.until
+        BootTime::now() < self.until
             && !self.cell.poison.is_set()
             && self.cell.log.guard().holds(self.leader, self.epoch)
     }
@@ -77,7 +77,7 @@ impl Cell {
     }
 
     fn permit_by_lease(self: &Arc<Self>, leader: LeaderId) -> Option<ReadPermit> {
-        let now = Moment::now();
+        let now = BootTime::now();
         let (until, epoch) = self.log.guard().lease(leader, now)?;
         if until.since(now) < LEASE_RENEWED_BELOW && !self.renewing.swap(true, Ordering::AcqRel) {
             let cell = self.clone();
@@ -91,7 +91,7 @@ impl Cell {
         Some(self.permit(leader, epoch, until))
     }
 
-    fn permit(self: &Arc<Self>, leader: LeaderId, epoch: u64, until: Moment) -> ReadPermit {
+    fn permit(self: &Arc<Self>, leader: LeaderId, epoch: u64, until: BootTime) -> ReadPermit {
         ReadPermit {
             cell: self.clone(),
             leader,
@@ -108,7 +108,8 @@ impl Cell {
         if reached(&self.applied.borrow()) {
             return true;
         }
-        let (mut applied, mut server) = (self.applied.subscribe(), self.server());
+        let mut applied = self.applied.subscribe();
+        let mut server = self.server();
         tokio::select! {
             reached = applied.wait_for(reached) => reached.is_ok(),
             _ = server.wait_for(|server| server.vote.leader_id != leader) => false,
@@ -121,7 +122,7 @@ impl Cell {
     /// as the read index does, and is bounded all the same.
     async fn confirm(self: &Arc<Self>, leader: LeaderId) -> Option<ReadPermit> {
         let membership = self.server().borrow().membership_config.clone();
-        let asked = Moment::now();
+        let asked = BootTime::now();
         let epoch = {
             let mut guard = self.log.guard();
             if !guard.promise(leader, asked) {
@@ -134,7 +135,7 @@ impl Cell {
         if !same_voters || self.leading().ok() != Some(leader) {
             return None;
         }
-        let now = Moment::now();
+        let now = BootTime::now();
         let mut guard = self.log.guard();
         if self.changes.load(Ordering::Acquire) == 0 && guard.holds(leader, epoch) {
             guard.extend_lease(leader, asked);
@@ -155,7 +156,9 @@ impl Cell {
         let mut asked = JoinSet::new();
         for (id, voter) in membership.nodes() {
             if *id != self.own() && membership.voter_ids().any(|voter| voter == *id) {
-                let (id, group, post) = (*id, self.id, self.hub.post(voter));
+                let id = *id;
+                let group = self.id;
+                let post = self.hub.post(voter);
                 asked.spawn(async move {
                     let answer = post.ask(group, Ask::Confirm(leader)).await;
                     matches!(answer, Ok(Answer::Done)).then_some(id)

@@ -11,10 +11,10 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
-use quorate_seal::{Cipher, SealedWriter};
+use quorate_cipher::{Cipher, EncryptingWriter};
 
 use crate::host::blocking;
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::SNAPSHOT_IDLE_MAX;
 use crate::host::messages::Piece;
 use crate::host::snapshot_file::SnapshotFile;
@@ -23,9 +23,9 @@ use crate::host::types::GroupId;
 struct Transfer {
     id: u64,
     snapshot: SnapshotFile,
-    file: SealedWriter<File>,
+    file: EncryptingWriter<File>,
     length: u64,
-    touched: Moment,
+    touched: BootTime,
 }
 
 /// The transfers of a host. Cheap to clone.
@@ -65,7 +65,7 @@ impl Incoming {
         let bytes: &Bytes = &piece.bytes;
         transfer.file.write_all(bytes)?;
         transfer.length += bytes.len() as u64;
-        transfer.touched = Moment::now();
+        transfer.touched = BootTime::now();
         self.lock().insert(piece.group, transfer);
         Ok(())
     }
@@ -86,7 +86,7 @@ impl Incoming {
             snapshot,
             file,
             length: 0,
-            touched: Moment::now(),
+            touched: BootTime::now(),
         })
     }
 
@@ -112,7 +112,7 @@ impl Incoming {
     }
 
     /// Ends transfers that their senders gave up.
-    pub(crate) fn sweep(&self, now: Moment) {
+    pub(crate) fn sweep(&self, now: BootTime) {
         self.lock()
             .retain(|_, transfer| now.since(transfer.touched) < SNAPSHOT_IDLE_MAX);
     }
@@ -157,9 +157,9 @@ mod tests {
         assert_eq!(files(&folder), 0);
 
         incoming.take_now(&piece(4, 0, b"idle")).unwrap();
-        incoming.sweep(Moment::now());
+        incoming.sweep(BootTime::now());
         assert_eq!(files(&folder), 1);
-        incoming.sweep(Moment::now() + SNAPSHOT_IDLE_MAX);
+        incoming.sweep(BootTime::now() + SNAPSHOT_IDLE_MAX);
         assert_eq!(files(&folder), 0);
 
         std::fs::write(folder.join("in-7-left"), b"by a crash").unwrap();

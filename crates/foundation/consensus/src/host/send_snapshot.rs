@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use quorate_seal::{ScratchFile, ScratchReader};
+use quorate_cipher::{ScratchFile, ScratchReader};
 
 use crate::host::applied::Mark;
 use crate::host::blocking;

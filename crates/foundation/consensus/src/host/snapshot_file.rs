@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
-use quorate_seal::{Cipher, SealedReader, SealedWriter};
+use quorate_cipher::{Cipher, DecryptingReader, EncryptingWriter};
 
 /// A sealed stream follows it. Older releases wrote the snapshot as it is.
 const MAGIC: &[u8] = b"quorate-sealed-snapshot 1\n";
@@ -16,7 +16,7 @@ pub(crate) fn read_snapshot(path: &Path, cipher: &Cipher) -> io::Result<Box<dyn 
         return Ok(Box::new(from));
     }
     from.consume(MAGIC.len());
-    Ok(Box::new(SealedReader::new(from, cipher.clone())))
+    Ok(Box::new(DecryptingReader::new(from, cipher.clone())))
 }
 
 /// A snapshot's bytes. Openraft also handles snapshots that stand for "the machine is flushed up to here": they have
@@ -31,7 +31,7 @@ impl SnapshotFile {
     pub(crate) fn create(
         path: &Path,
         cipher: &Cipher,
-    ) -> io::Result<(SnapshotFile, SealedWriter<File>)> {
+    ) -> io::Result<(SnapshotFile, EncryptingWriter<File>)> {
         let mut file = OpenOptions::new()
             .create(true)
             .truncate(true)
@@ -41,7 +41,7 @@ impl SnapshotFile {
             path: Some(path.to_owned()),
         };
         file.write_all(MAGIC)?;
-        Ok((snapshot, SealedWriter::new(file, cipher.clone())))
+        Ok((snapshot, EncryptingWriter::new(file, cipher.clone())))
     }
 
     /// The file, as it lies on the disk.

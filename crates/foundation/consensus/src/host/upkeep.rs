@@ -9,10 +9,10 @@ use tokio::sync::Notify;
 
 use crate::group::GroupError;
 use crate::host::cell::Cell;
-use crate::host::clock::Moment;
-use crate::host::config::LOOK_EVERY;
-use crate::host::look::Action;
+use crate::host::clock::BootTime;
+use crate::host::config::POLL_EVERY;
 use crate::host::poison::Poison;
+use crate::host::poll::Action;
 use crate::host::post::Hub;
 use crate::host::receive_snapshot::Incoming;
 use crate::host::registry::Registry;
@@ -40,7 +40,7 @@ pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
         for post in hub.posts() {
             // A call and its answer show each side that the other is there.
             let is_fresh =
-                Moment::now().since(post.heard().at) < Duration::from_millis(every_ms * 3 / 4);
+                BootTime::now().since(post.heard().at) < Duration::from_millis(every_ms * 3 / 4);
             if post.peer.id() != hub.pulse.from && !is_fresh {
                 post.pulse();
             }
@@ -49,14 +49,14 @@ pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
 }
 
 /// Looks for groups whose leader is gone.
-pub(super) async fn look(hub: Arc<Hub>, poison: Arc<Poison>) {
-    let mut ticks = tokio::time::interval(LOOK_EVERY);
+pub(super) async fn poll(hub: Arc<Hub>, poison: Arc<Poison>) {
+    let mut ticks = tokio::time::interval(POLL_EVERY);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut groups = 0;
     let mut skips = 0;
     while !poison.is_set() {
         ticks.tick().await;
-        let now = Moment::now();
+        let now = BootTime::now();
         let heard: BTreeMap<_, _> = hub
             .posts()
             .into_iter()
@@ -83,9 +83,9 @@ pub(super) async fn look(hub: Arc<Hub>, poison: Arc<Poison>) {
                 continue;
             }
             let action = {
-                let mut look = cell.look.lock().expect("no holder panics");
-                let action = look.look(now, |id: VoterId| heard.get(&id).copied());
-                if !look.is_settled() {
+                let mut poll = cell.poll.lock().expect("no holder panics");
+                let action = poll.poll(now, |id: VoterId| heard.get(&id).copied());
+                if !poll.is_settled() {
                     skips = 0;
                 }
                 action
@@ -108,7 +108,7 @@ pub(super) async fn sweep(hub: Arc<Hub>, incoming: Incoming) {
     let mut ticks = tokio::time::interval(SWEEP_EVERY);
     loop {
         ticks.tick().await;
-        let now = Moment::now();
+        let now = BootTime::now();
         incoming.sweep(now);
         let mut wanted = BTreeSet::new();
         for cell in hub.registry.all() {
@@ -141,7 +141,7 @@ impl Cell {
         if !self
             .log
             .guard()
-            .vote_waits(another, Moment::now())
+            .vote_waits(another, BootTime::now())
             .is_zero()
         {
             return;

@@ -23,7 +23,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a change of membership may take: a voter that is taken in gets the whole state first.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The others are told about in the log when waiting takes longer than this many rounds.
-const ROUNDS_UNTIL_TOLD: u32 = 50;
+const WARN_AFTER_ROUNDS: u32 = 50;
 
 const RECOGNIZE: &str = "raft.recognize";
 const REMOVE: &str = "raft.remove";
@@ -106,7 +106,8 @@ impl Admission {
             ..self.memory()
         };
         let store = self.store.lock().expect("no holder panics").clone();
-        let (store, saved) = (store.ok_or_else(closed)?, memory.clone());
+        let store = store.ok_or_else(closed)?;
+        let saved = memory.clone();
         crate::log::blocking(move || store.save_memory(&saved)).await?;
         let takes_part = memory.takes_part();
         *self.memory.lock().expect("no holder panics") = memory;
@@ -131,7 +132,7 @@ impl Admission {
                 }
                 Verdict::Wait => {
                     rounds += 1;
-                    if rounds == ROUNDS_UNTIL_TOLD {
+                    if rounds == WARN_AFTER_ROUNDS {
                         tracing::warn!(
                             "this voter's log is empty: it waits for all other voters to report whether it had a log before"
                         );
@@ -184,7 +185,7 @@ impl Admission {
                     Ok(Change::Made) => return,
                     Ok(Change::NotHere(why)) | Err(why) => why,
                 };
-                if round == ROUNDS_UNTIL_TOLD {
+                if round == WARN_AFTER_ROUNDS {
                     tracing::warn!(asked = %other, why, "the group cannot remove and re-add this voter yet");
                 }
             }

@@ -218,7 +218,8 @@ mod tests {
             self.voters.get_mut(&voter).unwrap().standing = Standing::Founder(births);
             for (other, memory) in &self.voters {
                 if *other != voter && memory.takes_part() {
-                    let (a, b) = ((voter, birth), (*other, memory.birth));
+                    let a = (voter, birth);
+                    let b = (*other, memory.birth);
                     self.together.extend([(a, b), (b, a)]);
                 }
             }

@@ -22,7 +22,8 @@ async fn two_born(world: &World) -> Trio {
 }
 
 async fn start_born(trio: &mut Trio, world: &World, at: usize) {
-    let (id, origin) = (trio.id, world.origin(0));
+    let id = trio.id;
+    let origin = world.origin(0);
     let machine: Arc<Map> = trio.machines[at].clone();
     let started = world
         .on(at, |host| async move {

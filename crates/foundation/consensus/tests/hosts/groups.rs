@@ -149,7 +149,8 @@ async fn a_machine_behind_the_log_applies_from_its_mark() {
     // A flush that runs late covers every entry. The next one is then ten entries away, so a further crash loses a write.
     let mut lost = 0;
     for n in 35..38 {
-        let (key, value) = (format!("k{n}"), n.to_string());
+        let key = format!("k{n}");
+        let value = n.to_string();
         trio.write(&format!("{key}={value}")).await;
         trio.until_applied(2, &key, &value).await;
         let whole = trio.machines[2].state();
@@ -295,7 +296,8 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
     trio.until_applied(1, "k", "0").await;
     world.isolate(1);
     trio.write("k=1").await;
-    let (heir, term) = (trio.group(1).clone(), trio.group(0).leadership().term);
+    let heir = trio.group(1).clone();
+    let term = trio.group(0).leadership().term;
     let elected = tokio::spawn(async move {
         // Its tries end after a while: whoever wants it to lead asks again.
         eventually("a leader", || async { heir.elect(CALL).await.ok() }).await;

@@ -195,7 +195,9 @@ async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
     trio.crash(&mut world, 0).await;
     trio.crash(&mut world, 2).await;
     world.start_host(2).await;
-    let (id, machine, origin) = (trio.id, trio.machines[2].clone(), world.origin(0));
+    let id = trio.id;
+    let machine = trio.machines[2].clone();
+    let origin = world.origin(0);
     let torn = world
         .on(2, |host| async move {
             host.start_group(id, machine, Some(origin)).await.err()

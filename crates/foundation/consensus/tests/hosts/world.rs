@@ -311,11 +311,11 @@ impl World {
 /// Waits until something is there.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(
     what: &str,
-    mut look: impl FnMut() -> F,
+    mut poll: impl FnMut() -> F,
 ) -> T {
     let started = tokio::time::Instant::now();
     while started.elapsed() < DEADLINE {
-        if let Some(found) = look().await {
+        if let Some(found) = poll().await {
             return found;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -358,7 +358,8 @@ impl Trio {
             self.machines.push(Arc::default());
             self.groups.push(None);
         }
-        let (id, machine) = (self.id, self.machines[at].clone());
+        let id = self.id;
+        let machine = self.machines[at].clone();
         let started = world
             .on(at, |host| async move {
                 host.start_group(id, machine, origin).await

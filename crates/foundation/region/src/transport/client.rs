@@ -229,7 +229,8 @@ impl Caller {
     /// # Errors
     /// When the node cannot be reached, or runs a release without lanes.
     pub async fn open_lane(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Lane> {
-        let (directory, is_muted) = (self.directory.clone(), self.is_muted.clone());
+        let directory = self.directory.clone();
+        let is_muted = self.is_muted.clone();
         let version = directory.version();
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, self.connect_lane(node, address));
         let is_allowed =

@@ -138,7 +138,8 @@ mod tests {
         put(&mut sent, u64::MAX, Kind::Answer, &[&[9; 5_000]]);
         put(&mut sent, 0, Kind::GivenUp, &[]);
         for piece in [1, 3, 1_000, sent.len()] {
-            let (mut arrived, mut frames) = (BytesMut::new(), Vec::new());
+            let mut arrived = BytesMut::new();
+            let mut frames = Vec::new();
             for bytes in sent.chunks(piece) {
                 arrived.extend_from_slice(bytes);
                 while let Some(frame) = take(&mut arrived).unwrap() {
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn rubbish_is_refused_before_room_is_made_for_it() {
+    fn rubbish_is_refused_before_space_is_made_for_it() {
         let of = |bytes: &[u8]| take(&mut BytesMut::from(bytes));
         assert_eq!(of(&[1, 2, 3]), Ok(None));
         assert_eq!(

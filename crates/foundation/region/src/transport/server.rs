@@ -232,7 +232,8 @@ impl RpcServer {
         loop {
             match self.listener.accept().await {
                 Ok((stream, _)) => {
-                    let (tls, region) = (self.tls.clone(), self.region.clone());
+                    let tls = self.tls.clone();
+                    let region = self.region.clone();
                     let answers = answers.clone();
                     tokio::spawn(async move {
                         serve_connection(stream, &tls, &region, &answers).await;
@@ -255,7 +256,8 @@ async fn serve_near(door: Option<Door>, answers: Arc<Answers>) {
 async fn serve_pipes(door: &Door, answers: &Arc<Answers>) {
     let mut pipes = door.pipes();
     while let Some(mut pipe) = pipes.recv().await {
-        let (door, answers) = (door.clone(), answers.clone());
+        let door = door.clone();
+        let answers = answers.clone();
         tokio::spawn(async move {
             if let Some(requester) = door.admit(&mut pipe).await {
                 let (reader, writer) = tokio::io::split(pipe);
@@ -269,7 +271,8 @@ async fn serve_sockets(door: &Door, answers: &Arc<Answers>) {
     loop {
         match door.accept().await {
             Ok(mut stream) => {
-                let (door, answers) = (door.clone(), answers.clone());
+                let door = door.clone();
+                let answers = answers.clone();
                 tokio::spawn(async move {
                     if let Some(requester) = door.admit(&mut stream).await {
                         if requester.is_on_lane {

@@ -11,7 +11,8 @@ use serde_json::{Map, Value};
 pub fn from_xml(xml: &str) -> Result<Value, quick_xml::Error> {
     let mut reader = Reader::from_str(xml);
     let mut parents = Vec::new();
-    let (mut children, mut content) = (Map::new(), String::new());
+    let mut children = Map::new();
+    let mut content = String::new();
     loop {
         match reader.read_event()? {
             Event::Start(_) => {

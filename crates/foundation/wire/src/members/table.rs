@@ -247,7 +247,8 @@ impl Table {
 
     fn entries(&self) -> &[Entry] {
         self.entries.get_or_init(|| {
-            let (mut entries, mut settled) = (Vec::new(), BTreeSet::new());
+            let mut entries = Vec::new();
+            let mut settled = BTreeSet::new();
             for row in self.rows.iter().copied().flatten() {
                 for name in row.names.split_whitespace() {
                     let letters = self.actions.iter().map(|(letter, _)| *letter);

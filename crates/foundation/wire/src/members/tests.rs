@@ -81,7 +81,8 @@ fn a_restore_inherits_only_what_the_rows_say() {
 
 #[test]
 fn a_pending_change_waits_and_can_be_taken_back() {
-    let (mut shed, mut planned) = (created("").unwrap(), Planned::default());
+    let mut shed = created("").unwrap();
+    let mut planned = Planned::default();
     for (form, waits) in [
         ("Shelves=3&Locked=0", Some(3)),
         ("", Some(3)),

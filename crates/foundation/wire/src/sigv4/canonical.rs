@@ -95,7 +95,8 @@ pub(crate) fn canonical_query(query: &Query) -> String {
         .iter()
         .filter(|(name, _)| name != b"X-Amz-Signature")
         .map(|(name, value)| {
-            let (mut n, mut v) = (String::new(), String::new());
+            let mut n = String::new();
+            let mut v = String::new();
             encode_into(&mut n, name, false);
             encode_into(&mut v, value, false);
             (n, v)

@@ -165,7 +165,9 @@ fn read_header(headers: &HeaderMap) -> Result<Presented, FrontDoorError> {
             "Unsupported AWS 'algorithm': '{algorithm}'; only '{ALGORITHM}' is supported."
         )));
     }
-    let (mut credential, mut signed_headers, mut signature) = (None, None, None);
+    let mut credential = None;
+    let mut signed_headers = None;
+    let mut signature = None;
     for parameter in parameters.split(',').map(str::trim) {
         if parameter.is_empty() {
             continue;

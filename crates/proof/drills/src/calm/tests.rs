@@ -9,14 +9,14 @@ use super::*;
 struct Region {
     paused: AtomicBool,
     is_blind: bool,
-    looks: AtomicU64,
+    polls: AtomicU64,
     changes_after: Option<u64>,
 }
 
 impl CalmRegion for Region {
     fn state(&self) -> Boxed<'_, anyhow::Result<BTreeMap<String, String>>> {
-        let looks = self.looks.fetch_add(1, Ordering::Relaxed);
-        let moved = self.changes_after.is_some_and(|after| looks >= after)
+        let polls = self.polls.fetch_add(1, Ordering::Relaxed);
+        let moved = self.changes_after.is_some_and(|after| polls >= after)
             || self.paused.load(Ordering::Relaxed) && !self.is_blind;
         let zone = if moved { "us-east-1b" } else { "us-east-1a" };
         let state = BTreeMap::from([(String::from("instance"), zone.to_owned())]);

@@ -161,7 +161,8 @@ impl Client {
     async fn operate(&mut self, key: String, action: Action) {
         let value = self.next().0;
         let start_us = micros(self.begun);
-        let (table, client) = (self.table.clone(), self.client);
+        let table = self.table.clone();
+        let client = self.client;
         let (action, reply) = match action {
             Action::Put(_) => (Action::Put(value), table.put(client, &key, value).await),
             Action::CompareAndSet { expected, .. } => (

@@ -3,12 +3,12 @@
 //! Owns the rows, what each promises, and the order of a trial. Must not know how a resource is made or broken.
 
 mod html;
-mod judge;
 mod probe;
 mod promise;
 mod report;
 mod row;
 mod trial;
+mod verify;
 
 pub use probe::Part;
 pub use promise::{Loses, Promise, Writes};

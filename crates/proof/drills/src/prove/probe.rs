@@ -14,8 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::judge::{Moments, Observed};
 use super::promise::{Loses, Promise};
+use super::verify::{Moments, Observed};
 use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConfig};
 
 /// The load is light, because all services share one machine with their clients.

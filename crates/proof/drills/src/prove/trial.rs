@@ -10,11 +10,11 @@ use anyhow::ensure;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::judge::{Moments, judge};
 use super::probe::{Part, Probe};
 use super::promise::Writes;
 use super::report::RowReport;
 use super::row::Row;
+use super::verify::{Moments, verify};
 
 /// A service that acknowledges nothing for this long has broken its promise.
 const WRITES_WITHIN: Duration = Duration::from_secs(60);
@@ -77,7 +77,7 @@ impl Trial {
         sleep(self.phase).await;
         self.mark(|moments| &mut moments.end_us);
         let finish = async |(row, probes): (Row, Vec<Probe>)| {
-            let mut report = judge(row, &join_all(probes.into_iter().map(Probe::finish)).await);
+            let mut report = verify(row, &join_all(probes.into_iter().map(Probe::finish)).await);
             if let Err(why) = &recovered {
                 report.broke(format!("The region did not recover: {why:#}"));
             }

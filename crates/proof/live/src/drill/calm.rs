@@ -99,7 +99,8 @@ impl LiveResources {
 
     /// Removes everything again. What is not there, or stays, is told.
     pub async fn remove(&self) {
-        let (cluster, cache) = (self.cluster(), self.cache());
+        let cluster = self.cluster();
+        let cache = self.cache();
         let members = ["1", "2"].map(|member| format!("{cluster}-{member}"));
         let none_kept = ("SkipFinalSnapshot", "true");
         let api = self.region.api();
@@ -129,7 +130,7 @@ impl LiveResources {
         cluster.is_ok_and(|cluster| cluster.is_some())
     }
 
-    async fn look(&self) -> anyhow::Result<BTreeMap<String, String>> {
+    async fn poll(&self) -> anyhow::Result<BTreeMap<String, String>> {
         let mut state = BTreeMap::new();
         let catalog = self.region.catalog();
         if let Some(instance) = catalog.read::<Instance>(&self.instance.id).await? {
@@ -168,7 +169,7 @@ impl LiveResources {
 
 impl CalmRegion for LiveResources {
     fn state(&self) -> Boxed<'_, anyhow::Result<BTreeMap<String, String>>> {
-        Box::pin(self.look())
+        Box::pin(self.poll())
     }
 
     fn led(&self) -> Boxed<'_, anyhow::Result<(String, ZoneName)>> {

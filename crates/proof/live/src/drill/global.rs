@@ -29,7 +29,9 @@ impl LiveGlobalTable {
             names.len() > 1,
             "this drill needs two regions: give `quorate up` a second --region, or use --own"
         );
-        let (name, mut regions, mut replicas) = (LiveTable::fresh_name(), Vec::new(), Vec::new());
+        let name = LiveTable::fresh_name();
+        let mut regions = Vec::new();
+        let mut replicas = Vec::new();
         for region in &names {
             regions.push(GatewayRegion::follow(layout, region)?);
             replicas.push(LiveTable::named(layout, region.clone(), name.clone())?.into());

@@ -24,7 +24,7 @@ const MASTER: &str = "drill";
 const DATABASE: &str = "drill";
 /// How long a resource may take to be available.
 const READY_WITHIN: Duration = Duration::from_secs(180);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A region that runs on a data folder, and the instance that a drill makes in it.
 pub struct LiveRegion {
@@ -183,7 +183,7 @@ impl LiveRegion {
                 return Ok(stored.record);
             }
             ensure!(Instant::now() < deadline, "{id} was not available in time");
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 
@@ -234,7 +234,7 @@ impl LiveRegion {
         })
     }
 
-    async fn look(&self, id: &str) -> anyhow::Result<InstanceState> {
+    async fn poll(&self, id: &str) -> anyhow::Result<InstanceState> {
         let stored = self.region.remote.catalog().read::<Instance>(id).await?;
         let instance = stored.with_context(|| format!("{id} is gone"))?.record;
         let topology = &instance.topology;
@@ -255,7 +255,7 @@ impl DrillRegion for LiveRegion {
     }
 
     fn state<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<InstanceState>> {
-        Box::pin(self.look(id))
+        Box::pin(self.poll(id))
     }
 
     fn events<'a>(

@@ -51,7 +51,8 @@ impl Noise {
                 })
             })
             .collect();
-        let (files, ends) = (folder.clone(), over.clone());
+        let files = folder.clone();
+        let ends = over.clone();
         threads.push(std::thread::spawn(move || {
             if let Err(error) = write_files(&files, &ends) {
                 tracing::warn!(%error, "the noise goes on without files");

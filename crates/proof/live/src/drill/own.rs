@@ -13,7 +13,7 @@ use quorate_installation::region_setup::make_open_folder;
 
 /// How long the region may take to answer its first call, and to stop.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// A `quorate up` on a folder of its own. It ends with this process, however that ends, and removes the folder.
 pub struct OwnRegion {
@@ -91,7 +91,7 @@ impl OwnRegion {
             if let Some(status) = self.up.try_wait()? {
                 bail!("the region ended with {status}: {log}");
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 

@@ -16,7 +16,7 @@ use quorate_rds::model::{Instance, Status};
 use super::LiveRegion;
 
 const BACK_WITHIN: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A region that is to be lost, and one that stays.
 pub struct LiveRegions {
@@ -87,7 +87,7 @@ impl LiveRegions {
                     Err(error) if began.elapsed() > BACK_WITHIN => {
                         return Err(error).context("delete the drill's instance");
                     }
-                    Err(_) => tokio::time::sleep(LOOK_EVERY).await,
+                    Err(_) => tokio::time::sleep(POLL_EVERY).await,
                 }
             }
         }
@@ -97,7 +97,8 @@ impl LiveRegions {
 
 impl DrillRegions for LiveRegions {
     async fn create(&self) -> anyhow::Result<(DrillInstance, DatabaseTarget)> {
-        let (source, id) = (self.source.instance().await?, self.other.id());
+        let source = self.source.instance().await?;
+        let id = self.other.id();
         self.source.ready(&source.id, is_available).await?;
         let replica = [
             ("DBInstanceIdentifier", id),

@@ -21,7 +21,7 @@ use quorate_oracle::WriteId;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a table may take to become active.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 /// How the keys of the ledger's items begin.
 const ROW: &str = "row-";
 
@@ -165,7 +165,7 @@ impl LiveTable {
             if tokio::time::Instant::now() >= deadline {
                 bail!("{} does not become active", self.name);
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 
@@ -264,7 +264,7 @@ impl DrillTable for LiveTable {
                 if tokio::time::Instant::now() >= deadline {
                     bail!("no replica of {} leads after {TIMEOUT:?}", self.name);
                 }
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
         })
     }

@@ -55,7 +55,8 @@ pub(super) async fn trial(
 }
 
 async fn fail_over_behind_proxy(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
-    let (region, id) = (&stage.region, stage.region.id());
+    let region = &stage.region;
+    let id = stage.region.id();
     let fail_over = async {
         let before = instance(stage, id).await?.topology.primary_zone();
         prover.tell("requesting a failover");
@@ -77,7 +78,8 @@ async fn fail_over_behind_proxy(prover: &Prover, stage: &Stage) -> anyhow::Resul
 
 /// Puts a proxy of the same name in front of an instance, and waits until it takes clients.
 pub(super) async fn add_proxy(stage: &Stage, id: &str) -> anyhow::Result<DatabaseTarget> {
-    let (region, api) = (&stage.region, stage.region.api());
+    let region = &stage.region;
+    let api = stage.region.api();
     let direct = region.target(instance(stage, id).await?.endpoint);
     let login = json!({ "username": direct.user, "password": direct.password });
     let secret = json!({ "Name": id, "SecretString": login.to_string() });

@@ -65,7 +65,8 @@ impl Service {
 
     /// Asks for the resource. Its engines start afterwards.
     pub(super) async fn create(self, stage: &Stage) -> anyhow::Result<()> {
-        let (region, id) = (&stage.region, self.id(stage));
+        let region = &stage.region;
+        let id = self.id(stage);
         match self {
             Service::Table => stage.table.create().await,
             Service::Instance => region.instance().await.map(drop),
@@ -162,8 +163,10 @@ pub(super) async fn add_replica(stage: &Stage) -> anyhow::Result<()> {
 /// Empty ledgers for a row whose fault hits `zone`.
 pub(super) async fn parts(stage: &Stage, row: Row, zone: &ZoneName) -> anyhow::Result<Vec<Part>> {
     let service = Service::of(row).context("the row needs several regions")?;
-    let (run, promise) = (rand::random::<u32>(), row.promise());
-    let (region, id) = (&stage.region, service.id(stage));
+    let run = rand::random::<u32>();
+    let promise = row.promise();
+    let region = &stage.region;
+    let id = service.id(stage);
     let database = async |name, writes, reads| {
         let ledger = PostgresLedger::prepare_read(region.target(writes), region.target(reads), run);
         anyhow::Ok(vec![Part::new(name, ledger.await?, promise)])

@@ -15,7 +15,7 @@ use quorate_installation::processes::kill_family;
 use crate::drill::{LiveRegion, LiveTable};
 
 const WHOLE_WITHIN: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// The first region of a data folder.
 pub(super) struct Stage {
@@ -82,7 +82,7 @@ impl Stage {
             if Instant::now() >= deadline {
                 bail!("{}", lacks.join(" "));
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_EVERY).await;
         }
     }
 }

@@ -184,7 +184,8 @@ fn a_long_history_of_a_real_register_is_kept_until_one_read_is_old() {
     let mut state = None;
     for n in 0..6_000_u64 {
         // Operation n takes effect at 10 n; it may begin earlier and end later.
-        let (start, end) = ((10 * n).saturating_sub(draw(80)), 10 * n + draw(80));
+        let start = (10 * n).saturating_sub(draw(80));
+        let end = 10 * n + draw(80);
         let (action, answer) = match draw(4) {
             0 => {
                 state = Some(n);

@@ -3,7 +3,7 @@
 //! This is what fences writers: an older writer may be told late that four copies have a record, but only of a record that
 //! they had before they were sealed, and such a record lies at or below the cut of each later recovery.
 
-use quorate_volume::protocol::{Cut, History, VolumeEpoch};
+use quorate_volume::protocol::{Cut, CutHistory, VolumeEpoch};
 
 use super::Breach;
 use crate::ledger::Acknowledged;
@@ -11,7 +11,7 @@ use crate::ledger::Acknowledged;
 /// `decided` holds what recoveries decided on, each with its epoch.
 pub(crate) fn acknowledged_is_kept<'a>(
     acknowledged: Acknowledged,
-    decided: impl IntoIterator<Item = (&'a VolumeEpoch, &'a History)>,
+    decided: impl IntoIterator<Item = (&'a VolumeEpoch, &'a CutHistory)>,
 ) -> Result<(), Breach> {
     let later = decided
         .into_iter()
@@ -36,14 +36,14 @@ mod tests {
 
     use super::*;
 
-    fn history(cuts: &[(u64, u64)]) -> History {
+    fn history(cuts: &[(u64, u64)]) -> CutHistory {
         let cut = |(epoch, at): &(u64, u64)| Cut {
             epoch: VolumeEpoch(*epoch),
             at: Lsn(*at),
             start: Lsn(at + 1),
         };
         cuts.iter()
-            .fold(History::default(), |history, of| history.with(cut(of)))
+            .fold(CutHistory::default(), |history, of| history.with(cut(of)))
     }
 
     #[test]

@@ -56,7 +56,7 @@ pub(crate) fn copy_is_sound(
 #[cfg(test)]
 mod tests {
     use quorate_volume::protocol::{
-        Change, Complete, Cut, History, MembershipEpoch, PageId, RecordHeader,
+        Change, Complete, Cut, CutHistory, MembershipEpoch, PageId, RecordHeader,
     };
 
     use super::*;
@@ -87,7 +87,9 @@ mod tests {
         };
         SegmentState {
             promised: VolumeEpoch(2),
-            history: History::default().with(cut(1, 0, 1)).with(cut(2, 5, 100)),
+            history: CutHistory::default()
+                .with(cut(1, 0, 1))
+                .with(cut(2, 5, 100)),
             membership: MembershipEpoch(1),
             complete: Complete {
                 vdl: Lsn(5),

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_volume::protocol::{Cut, GroupIndex, History, Lsn};
+use quorate_volume::protocol::{Cut, CutHistory, GroupIndex, Lsn};
 
 use super::Breach;
 use crate::ledger::Made;
 
 /// The cuts of `after` are those of `before` and one more, less what the last one covers; VDL does not fall.
-pub(crate) fn line_is_kept(before: &History, after: &History) -> Result<(), Breach> {
+pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<(), Breach> {
     let Some(own) = after.last() else {
         return Err(Breach::Line("a recovery without a cut".into()));
     };
@@ -21,7 +21,7 @@ pub(crate) fn line_is_kept(before: &History, after: &History) -> Result<(), Brea
 
 /// Every LSN of this history up to its last cut was made, by the writer that the history names, after the record before it in
 /// its group; and recovery may end there.
-pub(crate) fn log_is_whole(history: &History, made: &BTreeMap<Lsn, Made>) -> Result<(), Breach> {
+pub(crate) fn log_is_whole(history: &CutHistory, made: &BTreeMap<Lsn, Made>) -> Result<(), Breach> {
     let fail = |why: String| Err(Breach::NotAPrefix(format!("{why} by {history:?}")));
     let cuts = history.cuts();
     let mut last_of: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn a_recovery_that_leaves_a_writer_out_or_cuts_lower_is_seen() {
-        let first = History::default().with(cut(1, 0, 1));
+        let first = CutHistory::default().with(cut(1, 0, 1));
         let second = first.with(cut(2, 5, 100));
         assert!(line_is_kept(&first, &second).is_ok());
         assert!(line_is_kept(&second, &second.with(cut(4, 5, 200))).is_ok());
@@ -95,7 +95,9 @@ mod tests {
 
     #[test]
     fn a_hole_a_stranger_and_an_end_inside_a_unit_are_seen() {
-        let history = History::default().with(cut(1, 0, 1)).with(cut(3, 2, 100));
+        let history = CutHistory::default()
+            .with(cut(1, 0, 1))
+            .with(cut(3, 2, 100));
         let whole = BTreeMap::from([made(1, 1, false), made(2, 1, true)]);
         assert!(log_is_whole(&history, &whole).is_ok());
         let hole = BTreeMap::from([made(2, 1, true)]);

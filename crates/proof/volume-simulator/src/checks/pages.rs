@@ -1,7 +1,7 @@
 //! A page that was read is what the records of its volume make of it.
 
 use bytes::Bytes;
-use quorate_volume::protocol::{History, Lsn, PageId};
+use quorate_volume::protocol::{CutHistory, Lsn, PageId};
 
 use super::Breach;
 use crate::ledger::Ledger;
@@ -10,7 +10,7 @@ use crate::ledger::Ledger;
 pub(crate) fn page_is_right(
     ledger: &Ledger,
     page: PageId,
-    history: &History,
+    history: &CutHistory,
     at: Lsn,
     read: &Bytes,
 ) -> Result<(), Breach> {
@@ -54,7 +54,9 @@ mod tests {
             at: Lsn(at),
             start: Lsn(start),
         };
-        let history = History::default().with(cut(1, 0, 1)).with(cut(2, 1, 100));
+        let history = CutHistory::default()
+            .with(cut(1, 0, 1))
+            .with(cut(2, 1, 100));
         let check = |at, head: &[u8]| {
             let mut bytes = head.to_vec();
             bytes.resize(crate::live::PAGE_BYTES, 0);

@@ -33,7 +33,7 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
         engines: &engines,
         tries: !args.no_trial,
     };
-    let mut shown = Shown::default();
+    let mut shown = ProgressDisplay::default();
     match (args.image, args.archive, args.root) {
         (Some(name), _, _) => {
             let registry = Registry {
@@ -97,7 +97,7 @@ impl Adding<'_> {
         &self,
         growing: GrowingRoot,
         image: &Image,
-        shown: &mut Shown,
+        shown: &mut ProgressDisplay,
     ) -> anyhow::Result<()> {
         let root = growing.folder().join("root");
         unpack(image, &root, &mut |at| shown.show(at))?;
@@ -157,7 +157,8 @@ impl Adding<'_> {
 /// The engines of a root that can be used. Servers that cannot are named with the reason.
 fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
     let root = engines.root(root.to_path_buf());
-    let (found, skipped) = (engines.in_root(&root)?, HostEngines::skipped_in(&root)?);
+    let found = engines.in_root(&root)?;
+    let skipped = HostEngines::skipped_in(&root)?;
     ensure!(
         !found.is_empty() || skipped.is_empty(),
         "no engine can be added: {}",
@@ -171,11 +172,11 @@ fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
 
 /// Tells people how far it is: one line a layer, which moves on a terminal.
 #[derive(Default)]
-struct Shown {
+struct ProgressDisplay {
     last: Option<Instant>,
 }
 
-impl Shown {
+impl ProgressDisplay {
     fn show(&mut self, at: Progress) {
         let mut out = stderr();
         // Nobody may be there to read it.
@@ -195,7 +196,8 @@ impl Shown {
                 self.last = Some(Instant::now());
                 let end = if is_whole { "\n" } else { "\r" };
                 let mib = |bytes: u64| bytes.div_ceil(1 << 20);
-                let (bytes, size) = (mib(bytes), mib(size));
+                let bytes = mib(bytes);
+                let size = mib(size);
                 write!(
                     out,
                     "fetched layer {layer} of {of}: {bytes} of {size} MiB{end}"

@@ -10,9 +10,9 @@ use quorate_engines::AddedEngine;
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
-use quorate_rds::catalogue::{Program, program_version};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::model::{Instance, name_told};
+use quorate_rds::model::{Instance, reported_name};
+use quorate_rds::offerings::{Program, program_version};
 
 use super::open;
 use crate::cli::{AddedName, EngineOptions};
@@ -86,7 +86,7 @@ async fn users(
     for stored in catalog.list::<Instance>().await? {
         let mut nodes = stored.record.topology.members.keys();
         if is_it(&stored.record.settings.engine_version) && nodes.any(|node| here.contains(node)) {
-            users.push(name_told(&stored.id).to_owned());
+            users.push(reported_name(&stored.id).to_owned());
         }
     }
     for stored in catalog.list::<Cluster>().await? {

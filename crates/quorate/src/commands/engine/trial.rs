@@ -9,7 +9,7 @@ use quorate_engines::{EngineRoot, MemcachedInstall, RedisInstall, TlsPem};
 use quorate_installation::layout::Layout;
 use quorate_mysql::{MysqlInstall, REPLICATION_USER, try_mysql};
 use quorate_postgres::{PostgresInstall, try_postgres};
-use quorate_rds::catalogue::{PRELOAD_LIBRARIES, Program};
+use quorate_rds::offerings::{PRELOAD_LIBRARIES, Program};
 use quorate_region::{EngineIssuer, IssuedCertificate};
 
 use crate::engines::{HostEngines, of_redis};

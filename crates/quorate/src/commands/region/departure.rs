@@ -17,7 +17,7 @@ use crate::commands::region::office::{Heard, Office};
 use crate::table::say;
 
 /// Pause between two looks at what is left.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Lets things be placed on the node again.
 pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
@@ -75,7 +75,7 @@ async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow
             say(&format!("left: {}", left.join("; ")));
             told = left;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 

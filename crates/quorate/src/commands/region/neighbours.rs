@@ -11,7 +11,8 @@ use crate::commands::region::office::Office;
 use crate::table::say;
 
 pub(super) async fn link(options: &OfficeOptions, token: &Path) -> anyhow::Result<()> {
-    let (region, identity) = (Office::open(options)?.reach()?, Identity::load(token)?);
+    let region = Office::open(options)?.reach()?;
+    let identity = Identity::load(token)?;
     links::link(&region, &identity).await?;
     say(&format!(
         "{} can call {}. Global tables need the other direction, too.",

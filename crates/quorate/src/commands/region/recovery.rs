@@ -7,7 +7,7 @@ use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
-use quorate_rds::model::name_told;
+use quorate_rds::model::reported_name;
 use quorate_recovery::{Outlook, Survival, adopt, protect};
 
 use crate::cli::OfficeOptions;
@@ -30,7 +30,7 @@ pub(super) async fn survive(
             .unwrap_or_default();
         [
             kind.clone(),
-            name_told(&fate.id).to_owned(),
+            reported_name(&fate.id).to_owned(),
             format!("{}{as_of}", fate.source),
         ]
     };
@@ -75,7 +75,8 @@ pub(super) async fn survive(
 }
 
 pub(super) async fn archive_key(options: &OfficeOptions) -> anyhow::Result<()> {
-    let (layout, region) = (options.data.layout()?, Office::open(options)?.reach()?);
+    let layout = options.data.layout()?;
+    let region = Office::open(options)?.reach()?;
     protect(&layout, &region).await?;
     say(&format!(
         "{} is the key of {}. Keep a copy elsewhere: `quorate restore` needs it.",

@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use quorate_engines::EngineError;
 use quorate_postgres::log_to_replay;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Server, SharingServer};
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::reader::address_of_writer;
 use crate::decide::checkpoint::{Backlog, has_successor, is_checkpoint_due};
@@ -42,7 +42,7 @@ impl Checkpoints {
 }
 
 impl Member {
-    pub(super) fn keep_checkpoints(&mut self, look: &Look, server: &Server) {
+    pub(super) fn keep_checkpoints(&mut self, assignment: &Assignment, server: &Server) {
         // At its end a checkpoint would hold up all writes until the volume has the rest of a promoted reader's pages.
         let is_drained = self.overlay_bytes() == 0;
         // InnoDB moves its checkpoint by itself.
@@ -52,8 +52,8 @@ impl Member {
         let checkpoints = &mut engine.checkpoints;
         checkpoints
             .has_successor
-            .store(has_successor(look.cluster()), Ordering::Relaxed);
-        if look.groups().settings.contains_key(OWN_SCHEDULE) {
+            .store(has_successor(assignment.cluster()), Ordering::Relaxed);
+        if assignment.groups().settings.contains_key(OWN_SCHEDULE) {
             checkpoints.task = JoinSet::new();
         } else if is_drained && checkpoints.task.is_empty() {
             checkpoints.task.spawn(write_checkpoints(
@@ -64,14 +64,14 @@ impl Member {
     }
 
     /// Whether a reader that is about to start should wait. The writer checkpoints because that reader does not run.
-    pub(super) async fn awaits_checkpoint(&mut self, look: &Look) -> bool {
+    pub(super) async fn awaits_checkpoint(&mut self, assignment: &Assignment) -> bool {
         let since = self
             .awaits_checkpoint_since
             .take()
             .unwrap_or_else(Instant::now);
-        let is_coming =
-            since.elapsed() < READER_WAIT_MAX && !look.groups().settings.contains_key(OWN_SCHEDULE);
-        let Some(writer) = address_of_writer(look.cluster()).filter(|_| is_coming) else {
+        let is_coming = since.elapsed() < READER_WAIT_MAX
+            && !assignment.groups().settings.contains_key(OWN_SCHEDULE);
+        let Some(writer) = address_of_writer(assignment.cluster()).filter(|_| is_coming) else {
             return false;
         };
         let waits = match log_to_replay(&self.upstream(writer), ASK_TIMEOUT).await {

@@ -3,14 +3,17 @@
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::Demotion;
 
+use super::assignment::Assignment;
 use super::engine::{Part, Server};
-use super::look::Look;
 use super::member::Member;
 
 impl Member {
     /// A region that was down may have missed a failover. True if it has just asked: the records may be others now.
-    pub(super) async fn asks_other_regions(&mut self, look: &Look) -> Result<bool, StepError> {
-        let cluster = look.cluster();
+    pub(super) async fn asks_other_regions(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError> {
+        let cluster = assignment.cluster();
         let Some(own) = cluster
             .global
             .as_ref()
@@ -26,30 +29,31 @@ impl Member {
     /// Demotes the engine if that is due, and records where its log ends. True if it did either.
     pub(super) async fn keep_demotion(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<bool, StepError> {
-        if look.cluster().followed().is_some() && self.takes_writes() {
-            let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| { tracing::warn!(member = %look.name(), %error, "the writer restarts for its demotion"); false });
+        if assignment.cluster().followed().is_some() && self.takes_writes() {
+            let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| { tracing::warn!(member = %assignment.name(), %error, "the writer restarts for its demotion"); false });
             match self.engine.as_mut().filter(|_| is_demoted) {
                 Some(engine) => {
                     engine.part = Part::Replicates(None);
                     engine.is_demoted = true;
                 }
-                None => self.restart(look).await?,
+                None => self.restart(assignment).await?,
             }
             return Ok(true);
         }
-        if look.cluster().demotion() != Some(&Demotion::Due) {
+        if assignment.cluster().demotion() != Some(&Demotion::Due) {
             return Ok(false);
         }
         let end = server.sql.cutover().position().await?;
-        look.change(&self.host, |cluster, at| {
-            let mut record = cluster.clone();
-            *record.global.as_mut()?.demotion.as_mut()? = Demotion::At(end.clone());
-            (cluster.epoch == at.epoch).then_some(record)
-        })
-        .await?;
+        assignment
+            .change(&self.host, |cluster, at| {
+                let mut record = cluster.clone();
+                *record.global.as_mut()?.demotion.as_mut()? = Demotion::At(end.clone());
+                (cluster.epoch == at.epoch).then_some(record)
+            })
+            .await?;
         Ok(true)
     }
 }

@@ -5,38 +5,38 @@ use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::ClusterStatus;
 use quorate_rds::proxies::Interruption;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::Stop;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::member::{MemberStep, decide_member};
 
 impl Driven for Member {
     type Error = StepError;
 
-    async fn look(&mut self) -> Result<Progress, StepError> {
+    async fn poll(&mut self) -> Result<Progress, StepError> {
         self.asleep
-            .take_if(|look| !look.is_current(&self.host.base.catalog));
+            .take_if(|assignment| !assignment.is_current(&self.host.base.catalog));
         if self.asleep.is_some() {
             return Ok(Progress::Asleep);
         }
         // A look that ends before its step gives up its place in the queue.
         let mut turn = self.turn.take();
         self.notice_exit();
-        let Some(look) = Look::at(&self.host.base.catalog, &self.resource_id)? else {
+        let Some(assignment) = Assignment::at(&self.host.base.catalog, &self.resource_id)? else {
             return self.leave_when_gone().await;
         };
-        if look.member().node.as_ref() != Some(&self.host.base.config.node) {
+        if assignment.member().node.as_ref() != Some(&self.host.base.config.node) {
             return self.leave_when_gone().await;
         }
-        self.inputs = look.inputs();
-        self.keep_folder(&look).await?;
-        self.notice_opened(&look);
-        let facts = self.facts(&look);
+        self.inputs = assignment.inputs();
+        self.keep_folder(&assignment).await?;
+        self.notice_opened(&assignment);
+        let facts = self.facts(&assignment);
         let step = decide_member(&facts);
-        if step == MemberStep::Restart && look.member().order.is_some() {
+        if step == MemberStep::Restart && assignment.member().order.is_some() {
             let reboot = Interruption {
                 reboot_of: Some(self.resource_id.clone()),
-                ..Interruption::of_members(look.cluster(), [look.member()])
+                ..Interruption::of_members(assignment.cluster(), [assignment.member()])
             };
             if !reboot.request(&self.host.base.catalog).await? {
                 self.inputs.push(Interruption::inputs());
@@ -47,7 +47,7 @@ impl Driven for Member {
         let work = (step == MemberStep::Initialize).then_some(Work::Build);
         if !self.host.base.turns.admits(&mut turn, work) {
             self.turn = turn;
-            self.tell_waiting(&look, QUEUED);
+            self.tell_waiting(&assignment, QUEUED);
             return Ok(Progress::Waiting);
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
@@ -58,18 +58,18 @@ impl Driven for Member {
             step,
             MemberStep::Supervise | MemberStep::Upgrade | MemberStep::Pause | MemberStep::Wait(_)
         ) {
-            tracing::info!(member = %look.name(), ?step, epoch = %facts.epoch, "member of a cluster");
+            tracing::info!(member = %assignment.name(), ?step, epoch = %facts.epoch, "member of a cluster");
         }
         if step == MemberStep::Supervise
-            && let Err(error) = self.keep_capacity(&look).await
+            && let Err(error) = self.keep_capacity(&assignment).await
         {
-            tracing::warn!(member = %look.name(), %error, "a serverless member was not measured");
+            tracing::warn!(member = %assignment.name(), %error, "a serverless member was not measured");
         }
-        let progress = self.perform(&look, step).await?;
+        let progress = self.perform(&assignment, step).await?;
         if progress == Progress::Steady {
             self.failing_since = None;
-            let cluster = look.cluster();
-            let needs_polls = cluster.scaling_of(look.member()).is_some()
+            let cluster = assignment.cluster();
+            let needs_polls = cluster.scaling_of(assignment.member()).is_some()
                 || cluster.followed().is_some()
                 || cluster.settings.iam_authentication
                 || self.succession.is_under_way();
@@ -77,7 +77,7 @@ impl Driven for Member {
                 return Ok(Progress::Idle);
             }
         }
-        self.asleep = (progress == Progress::Asleep).then_some(look);
+        self.asleep = (progress == Progress::Asleep).then_some(assignment);
         Ok(progress)
     }
 

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::records;
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 
 /// How long an engine may fail to come up before its member has failed: a full disk or a taken port may pass.
@@ -33,17 +33,18 @@ impl Member {
     }
 
     async fn say_failed(&self, why: &str) -> Result<(), StepError> {
-        let look = Look::at(&self.host.base.catalog, &self.resource_id);
-        let Some(look) = look? else {
+        let assignment = Assignment::at(&self.host.base.catalog, &self.resource_id);
+        let Some(assignment) = assignment? else {
             return Ok(());
         };
         // Without a write quorum an engine cannot start, and is not to blame.
-        if look.cluster().unwritable.is_some() {
+        if assignment.cluster().unwritable.is_some() {
             return Ok(());
         }
-        look.change(&self.host, |cluster, at| {
-            records::member_failed(cluster, at, why)
-        })
-        .await
+        assignment
+            .change(&self.host, |cluster, at| {
+                records::member_failed(cluster, at, why)
+            })
+            .await
     }
 }

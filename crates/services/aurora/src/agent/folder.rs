@@ -7,34 +7,39 @@ use quorate_rds::agent::{StepError, prepare_folder};
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::EventCategory;
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 use crate::agent::opened;
 
 impl Member {
-    pub(super) fn prepare_folder(&self, look: &Look) -> Result<(), EngineError> {
-        self.folder_seal.make()?;
-        prepare_folder(&self.host.base, &self.paths, &look.cluster().resource_id)
+    pub(super) fn prepare_folder(&self, assignment: &Assignment) -> Result<(), EngineError> {
+        self.encrypted_folder.make()?;
+        prepare_folder(
+            &self.host.base,
+            &self.paths,
+            &assignment.cluster().resource_id,
+        )
     }
 
     /// Keeps seal and certificates as the catalog says.
-    pub(super) async fn keep_folder(&mut self, look: &Look) -> Result<(), StepError> {
-        if self.folder_seal.unlock().await? {
+    pub(super) async fn keep_folder(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+        if self.encrypted_folder.unlock().await? {
             self.gave_up = opened::read(self.paths.root())?;
         }
-        let (host, cluster) = (&self.host.base, look.cluster());
+        let host = &self.host.base;
+        let cluster = assignment.cluster();
         if cluster.settings.storage_encrypted {
             let event = |text: &str| {
                 let (id, event) = cluster_event(
                     UnixMillis::now(),
                     &host.config.owner,
-                    look.cluster_id(),
+                    assignment.cluster_id(),
                     text,
                     EventCategory::Notification,
                 );
                 Txn::new().put(&id, &event)
             };
-            self.folder_seal.keep(look.name(), event).await?;
+            self.encrypted_folder.keep(assignment.name(), event).await?;
         }
         let server = self.server().map(|server| server.sql);
         self.certificates

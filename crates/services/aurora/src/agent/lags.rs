@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use quorate_rds::clusters::model::AuroraMemberReport;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::host::AuroraHost;
-use crate::agent::look::Look;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// The driver waits this long, and a failover with it.
@@ -23,21 +23,19 @@ pub(super) struct Lags(BTreeMap<String, (u64, Instant)>);
 
 impl Lags {
     /// Asks the nodes of those readers whose figure is not fresh.
-    pub(super) async fn refresh(&mut self, host: &AuroraHost, look: &Look) {
+    pub(super) async fn refresh(&mut self, host: &AuroraHost, assignment: &Assignment) {
         self.0.retain(|_, (_, at)| at.elapsed() < KEPT_FOR);
         let mut asking = JoinSet::new();
-        for (name, member) in look.cluster().readers() {
-            let is_due = look.cluster().runs(member)
+        for (name, member) in assignment.cluster().readers() {
+            let is_due = assignment.cluster().runs(member)
                 && self
                     .0
                     .get(name)
                     .is_none_or(|(_, at)| at.elapsed() >= ASK_EVERY);
             if let Some(node) = member.node.clone().filter(|_| is_due) {
-                let (host, name, key) = (
-                    host.base.clone(),
-                    name.clone(),
-                    AuroraMemberReport::key(&member.resource_id),
-                );
+                let host = host.base.clone();
+                let name = name.clone();
+                let key = AuroraMemberReport::key(&member.resource_id);
                 asking.spawn(async move {
                     (
                         name,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{Turn, key_of};
 use quorate_engines::{EngineError, MemberPaths};
-use quorate_folders::FolderSeal;
+use quorate_folders::EncryptedFolder;
 use quorate_rds::agent::{Analyzing, Certificates, Quota, Upgrading};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
 use quorate_rds::clusters::records;
@@ -14,9 +14,9 @@ use quorate_rds::withheld::Withheld;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Engine, Part, Server, Stop};
 use crate::agent::host::AuroraHost;
-use crate::agent::look::Look;
 use crate::agent::mount::{MountProcess, MountState};
 use crate::agent::moving::Moving;
 use crate::agent::opened;
@@ -45,7 +45,7 @@ pub(super) struct Member {
     pub(super) host: Arc<AuroraHost>,
     pub(super) resource_id: String,
     pub(super) paths: MemberPaths,
-    pub(super) folder_seal: FolderSeal,
+    pub(super) encrypted_folder: EncryptedFolder,
     pub(super) certificates: Certificates,
     pub(super) mount: Option<Mount>,
     pub(super) engine: Option<Engine>,
@@ -80,7 +80,7 @@ pub(super) struct Member {
     /// Set while a serverless engine runs.
     pub(super) meter: Option<Meter>,
     /// The look that found it asleep.
-    pub(super) asleep: Option<Look>,
+    pub(super) asleep: Option<Assignment>,
     /// The writer's observations of its volume's log.
     pub(super) storage: StorageWatch,
     /// Since when its engine has not come up, whatever was tried.
@@ -109,7 +109,7 @@ impl Member {
         let gave_up = opened::read(paths.root())?;
         let base = &host.base;
         Ok(Member {
-            folder_seal: FolderSeal::new(
+            encrypted_folder: EncryptedFolder::new(
                 &base.catalog,
                 &base.lease,
                 &base.config.node,
@@ -203,16 +203,16 @@ impl Member {
 
     /// Takes note of a volume that was opened at this epoch by an earlier life of this node, whose disk may have been lost
     /// with what it had noted itself.
-    pub(super) fn notice_opened(&mut self, look: &Look) {
-        let cluster = look.cluster();
+    pub(super) fn notice_opened(&mut self, assignment: &Assignment) {
+        let cluster = assignment.cluster();
         let has_opened = self.mount.as_ref().is_some_and(|mount| mount.at.is_some());
-        if !has_opened && look.writes() && cluster.opened == Some(cluster.epoch) {
+        if !has_opened && assignment.writes() && cluster.opened == Some(cluster.epoch) {
             self.gave_up = cluster.opened;
         }
     }
 
-    pub(super) fn facts(&self, look: &Look) -> MemberFacts {
-        let cluster = look.cluster();
+    pub(super) fn facts(&self, assignment: &Assignment) -> MemberFacts {
+        let cluster = assignment.cluster();
         let mount = self.mount.as_ref().map_or(MountFacts::None, |mount| {
             let state = mount.process.state();
             let state = state.borrow();
@@ -231,9 +231,9 @@ impl Member {
         });
         MemberFacts {
             desired: cluster.desired,
-            deleted: records::may_let_go(cluster, look.name()),
-            paused: look.member().is_paused(),
-            writes: look.writes(),
+            deleted: records::may_let_go(cluster, assignment.name()),
+            paused: assignment.member().is_paused(),
+            writes: assignment.writes(),
             epoch: cluster.epoch,
             created: cluster.created,
             writer_serves: cluster.writer_runs(),
@@ -244,32 +244,33 @@ impl Member {
                 Some(engine) if matches!(engine.part, Part::Reads(_)) => EngineFacts::Reads,
                 Some(_) => EngineFacts::Writes,
             },
-            crashed: self.crashed || self.is_of_another_version(look),
+            crashed: self.crashed || self.is_of_another_version(assignment),
             gave_up: self.gave_up,
-            promotable: self.is_promotable(look),
-            reboot: look.member().order.is_some() || self.restarts_for_role(look),
+            promotable: self.is_promotable(assignment),
+            reboot: assignment.member().order.is_some() || self.restarts_for_role(assignment),
             upgrades: self.upgrading.as_ref().is_some_and(Upgrading::needs_data),
         }
     }
 
     /// Whether a reader's engine is of another major version than the cluster by now: it is made anew beside the writer.
-    fn is_of_another_version(&self, look: &Look) -> bool {
-        let recorded = &look.cluster().settings.engine_version;
+    fn is_of_another_version(&self, assignment: &Assignment) -> bool {
+        let recorded = &assignment.cluster().settings.engine_version;
         let mut engine = self.engine.iter();
-        !look.writes() && engine.any(|engine| !engine.version.is_of_series(recorded))
+        !assignment.writes() && engine.any(|engine| !engine.version.is_of_series(recorded))
     }
 
-    pub(super) fn adopt(&mut self, engine: Engine, look: &Look) {
-        let (host, server) = (&self.host.base, engine.server.sql.clone());
+    pub(super) fn adopt(&mut self, engine: Engine, assignment: &Assignment) {
+        let host = &self.host.base;
+        let server = engine.server.sql.clone();
         self.quota = Some(Quota::of_class(
             host,
             &self.resource_id,
             server,
-            look.cluster().class_of(look.member()).as_ref(),
+            assignment.cluster().class_of(assignment.member()).as_ref(),
         ));
-        self.meter = look
+        self.meter = assignment
             .cluster()
-            .scaling_of(look.member())
+            .scaling_of(assignment.member())
             .map(|_| Meter::default());
         self.host
             .base
@@ -382,13 +383,13 @@ impl Member {
     }
 
     /// As [`Member::tell`], of a member that does not answer queries.
-    pub(super) fn tell_state(
+    pub(super) fn report_state(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         engine: AuroraEngineState,
         detail: Option<String>,
     ) {
-        let epoch = look.epoch();
+        let epoch = assignment.epoch();
         self.tell(AuroraMemberReport {
             engine,
             epoch,

@@ -9,18 +9,18 @@ use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::AuroraEngineState;
 use quorate_rds::model::{Restore, Snapshot, SnapshotStatus};
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 
 impl Member {
     /// Waits while the snapshot is still being taken. An attempt that is cut short begins again.
     pub(super) async fn import_snapshot(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         id: &str,
     ) -> Result<Progress, StepError> {
-        self.tell_state(
-            look,
+        self.report_state(
+            assignment,
             AuroraEngineState::Starting,
             Some(String::from("copying the data of a DB instance")),
         );
@@ -48,7 +48,7 @@ impl Member {
         base.fetch_snapshot(
             &restore,
             &self.paths,
-            look.engine().prepare_snapshot(self, look),
+            assignment.engine().prepare_snapshot(self, assignment),
         )
         .await?;
         Ok(Progress::Done)

@@ -2,6 +2,7 @@
 //!
 //! Decides nothing about who writes: the record says so, and the volume's segments refuse whoever is not meant.
 
+mod assignment;
 mod backup;
 mod checkpoints;
 mod crash;
@@ -13,7 +14,6 @@ mod folder;
 mod host;
 mod lags;
 mod layout;
-mod look;
 mod member;
 mod migration;
 mod mount;

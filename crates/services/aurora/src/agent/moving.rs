@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::{Cluster, Volume};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::Server;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::mount::MountStep;
 
@@ -75,16 +75,14 @@ impl Member {
     /// Begins a move in the background, if one is due.
     pub(super) fn keep_moving(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
         writer: SocketAddr,
     ) -> Result<(), StepError> {
-        let layout = self.layout(look)?;
-        let (host, bytes, writer) = (
-            self.host.clone(),
-            self.overlay_bytes(),
-            self.upstream(writer),
-        );
+        let layout = self.layout(assignment)?;
+        let host = self.host.clone();
+        let bytes = self.overlay_bytes();
+        let writer = self.upstream(writer);
         let (Some(mount), Some(reader)) = (&mut self.mount, server.sharing.clone()) else {
             return Ok(());
         };
@@ -97,11 +95,9 @@ impl Member {
         ) {
             return Ok(());
         }
-        let (steps, cluster, epoch) = (
-            mount.process.steps(),
-            look.cluster_id().to_owned(),
-            look.epoch(),
-        );
+        let steps = mount.process.steps();
+        let cluster = assignment.cluster_id().to_owned();
+        let epoch = assignment.epoch();
         moving.under_way.spawn(async move {
             steps.take(MountStep::OpenView(layout.clone())).await?;
             // A writer that was replaced would report less log than the view has.

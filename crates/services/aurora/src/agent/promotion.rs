@@ -6,15 +6,15 @@ use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::AuroraEngineState;
 use quorate_volume::protocol::VolumeEpoch;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Part, Stop};
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::writer::keep_up;
 use crate::mount::MountStep;
 
 impl Member {
-    pub(super) fn is_promotable(&self, look: &Look) -> bool {
-        let recorded = &look.cluster().settings.engine_version;
+    pub(super) fn is_promotable(&self, assignment: &Assignment) -> bool {
+        let recorded = &assignment.cluster().settings.engine_version;
         let is_of_version = self
             .engine
             .as_ref()
@@ -22,31 +22,31 @@ impl Member {
         self.follows_volume()
             && self.is_current
             && is_of_version
-            && look.cluster().replicates.is_none()
+            && assignment.cluster().replicates.is_none()
     }
 
-    pub(super) async fn seal(&mut self, look: &Look) -> Result<(), StepError> {
-        let layout = self.layout(look)?;
-        if !self.claim_epoch(look).await? {
+    pub(super) async fn seal(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+        let layout = self.layout(assignment)?;
+        if !self.claim_epoch(assignment).await? {
             return Ok(());
         }
-        self.tell_state(look, AuroraEngineState::Mounting, None);
+        self.report_state(assignment, AuroraEngineState::Mounting, None);
         if let Some(handle) = self.host.mounts().get_mut(&self.resource_id) {
-            handle.at = Some(look.epoch());
+            handle.at = Some(assignment.epoch());
             *handle.told.lock().expect("no holder panics") = None;
         }
         let mount = self.mount.as_mut().expect("only a mounted reader seals");
-        mount.at = Some(look.epoch());
+        mount.at = Some(assignment.epoch());
         if let Some(moving) = &mut mount.moving {
             moving.stop().await;
         }
         // It waits for a write quorum, however long. The driver goes on looking meanwhile.
-        let seal = MountStep::Seal(VolumeEpoch(look.epoch().0), layout);
+        let seal = MountStep::Seal(VolumeEpoch(assignment.epoch().0), layout);
         mount.process.steps().begin(seal).await.map(drop)
     }
 
-    pub(super) async fn promote(&mut self, look: &Look) -> Result<(), StepError> {
-        self.tell_state(look, AuroraEngineState::Starting, None);
+    pub(super) async fn promote(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+        self.report_state(assignment, AuroraEngineState::Starting, None);
         let (Some(mount), Some(engine)) = (&mut self.mount, &mut self.engine) else {
             unreachable!("only a running reader is promoted");
         };
@@ -63,8 +63,8 @@ impl Member {
             steps.take(MountStep::HandOver).await
         };
         if let Err(error) = handed_over.await {
-            tracing::warn!(member = %look.name(), %error, "the running reader cannot be promoted: its engine restarts");
-            self.remount(look).await;
+            tracing::warn!(member = %assignment.name(), %error, "the running reader cannot be promoted: its engine restarts");
+            self.remount(assignment).await;
             return Ok(());
         }
         mount.moving = None;
@@ -73,19 +73,21 @@ impl Member {
         engine.members.clear();
         let server = engine.server.clone();
         if let Err(error) = reader.finish_promotion().await {
-            self.give_up(look).await;
+            self.give_up(assignment).await;
             return Err(error.into());
         }
-        if look.cluster().upgrades.unfinished || look.cluster().credentials_applied.is_none() {
-            return self.begin_to_serve(look).await;
+        if assignment.cluster().upgrades.unfinished
+            || assignment.cluster().credentials_applied.is_none()
+        {
+            return self.begin_to_serve(assignment).await;
         }
         // The former writer served with these accounts and functions, so clients need not wait for them.
-        self.open_endpoints(look, &server).await?;
-        keep_up(look, &server).await;
+        self.open_endpoints(assignment, &server).await?;
+        keep_up(assignment, &server).await;
         Ok(())
     }
 
-    pub(super) async fn remount(&mut self, look: &Look) {
+    pub(super) async fn remount(&mut self, assignment: &Assignment) {
         self.end_engine(Stop::AtOnce).await;
         self.crashed = false;
         let Some(mount) = &mut self.mount else {
@@ -94,8 +96,8 @@ impl Member {
         match mount.process.steps().take(MountStep::Remount).await {
             Ok(()) => mount.moving = None,
             Err(error) => {
-                tracing::warn!(member = %look.name(), %error, "the volume cannot be mounted");
-                self.give_up(look).await;
+                tracing::warn!(member = %assignment.name(), %error, "the volume cannot be mounted");
+                self.give_up(assignment).await;
             }
         }
     }

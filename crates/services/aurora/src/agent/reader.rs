@@ -16,8 +16,8 @@ use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluste
 use quorate_rds::clusters::records;
 use quorate_rds::proxies::Interruption;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Part, Server, Stop};
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::writer::forget_slots;
 
@@ -27,11 +27,11 @@ pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 impl Member {
     /// Starts an engine over the view. Where none starts, the next one gets another view: segments that were restarted
     /// know of old moments only, and may have shown one from before there was a whole database.
-    pub(super) async fn start_reader(&mut self, look: &Look) -> Result<(), StepError> {
-        let part = Part::Reads(writer_address(look));
+    pub(super) async fn start_reader(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+        let part = Part::Reads(writer_address(assignment));
         self.source_slot = None;
         forget_slots(&self.paths.data())?;
-        let started = self.start_engine(look, part).await;
+        let started = self.start_engine(assignment, part).await;
         if started.is_err() {
             self.end_all(Stop::AtOnce).await;
             self.rest();
@@ -40,32 +40,39 @@ impl Member {
     }
 
     /// One round of looking after it.
-    pub(super) async fn supervise_reader(&mut self, look: &Look) -> Result<Progress, StepError> {
+    pub(super) async fn supervise_reader(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<Progress, StepError> {
         let Some(server) = self.server() else {
             return Ok(Progress::Done);
         };
         let following = server.cluster.following().await?;
         self.tell(AuroraMemberReport {
             engine: AuroraEngineState::Reading,
-            epoch: look.epoch(),
+            epoch: assignment.epoch(),
             gave_up: false,
-            is_idle: self.is_idle(look),
+            is_idle: self.is_idle(assignment),
             lag_ms: following.lag_ms,
             detail: following.trouble,
         });
         if self.crash_on_order().await {
             return Ok(Progress::Done);
         }
-        let writer = writer_address(look);
+        let writer = writer_address(assignment);
         if self.is_alone && writer.is_some() {
-            tracing::info!(member = %look.name(), "the cluster has a writer again: the reader restarts on the current volume");
-            look.change(&self.host, records::member_builds).await?;
+            tracing::info!(member = %assignment.name(), "the cluster has a writer again: the reader restarts on the current volume");
+            assignment
+                .change(&self.host, records::member_builds)
+                .await?;
             self.end_all(Stop::AtOnce).await;
             return Ok(Progress::Done);
         }
-        if writer.is_some() && self.view_follows != look.cluster().unrepeatable_at {
-            tracing::info!(member = %look.name(), "the writer's log does not give its data: the reader restarts on a newer view");
-            look.change(&self.host, records::member_builds).await?;
+        if writer.is_some() && self.view_follows != assignment.cluster().unrepeatable_at {
+            tracing::info!(member = %assignment.name(), "the writer's log does not give its data: the reader restarts on a newer view");
+            assignment
+                .change(&self.host, records::member_builds)
+                .await?;
             self.end_all(Stop::AtOnce).await;
             return Ok(Progress::Done);
         }
@@ -74,51 +81,54 @@ impl Member {
         {
             return Ok(Progress::Done);
         }
-        if self.keep_succession(look, &server).await {
+        if self.keep_succession(assignment, &server).await {
             return Ok(Progress::Done);
         }
         self.is_current |= following.streams;
         if following.lag_ms != Some(0) {
             server.cluster.end_blockers().await?;
         }
-        if look.cluster().unwritable.is_some() && !following.streams {
-            return self.read_alone(look, &server).await;
+        if assignment.cluster().unwritable.is_some() && !following.streams {
+            return self.read_alone(assignment, &server).await;
         }
         let Some(writer) = writer else {
             return Ok(Progress::Waiting);
         };
-        if following.paused && server.cluster.is_outgrown(self, look).await? {
-            return self.drain_as_outgrown(look, &server).await;
+        if following.paused && server.cluster.is_outgrown(self, assignment).await? {
+            return self.drain_as_outgrown(assignment, &server).await;
         }
         if self.is_overlay_full()
-            && !self.can_have_successor(look, &server).await?
+            && !self.can_have_successor(assignment, &server).await?
             && !self.stays_for_clients(&server).await?
-            && self.leave_for_a_newer_view(look).await?
+            && self.leave_for_a_newer_view(assignment).await?
         {
             return Ok(Progress::Done);
         }
         if !following.streams {
-            return self.watch_stream(look).await;
+            return self.watch_stream(assignment).await;
         }
         self.silent_since = None;
-        if look.cluster().replicates.is_none() {
-            self.keep_moving(look, &server, writer)?;
+        if assignment.cluster().replicates.is_none() {
+            self.keep_moving(assignment, &server, writer)?;
         }
-        self.keep_reading(look, &server).await
+        self.keep_reading(assignment, &server).await
     }
 
     /// Lets the transactions of proxies finish before `leaves_as_outgrown`.
     async fn drain_as_outgrown(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<Progress, StepError> {
-        let restart =
-            Interruption::of_reader(look.cluster(), look.member(), &self.host.base.config.node);
+        let restart = Interruption::of_reader(
+            assignment.cluster(),
+            assignment.member(),
+            &self.host.base.config.node,
+        );
         if !restart.request(&self.host.base.catalog).await? {
             return Ok(Progress::Waiting);
         }
-        self.leaves_as_outgrown(look, server).await?;
+        self.leaves_as_outgrown(assignment, server).await?;
         restart.finish(&self.host.base.catalog).await?;
         Ok(Progress::Done)
     }
@@ -127,51 +137,62 @@ impl Member {
     /// True when it has ended.
     pub(super) async fn leaves_as_outgrown(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<bool, StepError> {
-        if !server.cluster.is_outgrown(self, look).await? {
+        if !server.cluster.is_outgrown(self, assignment).await? {
             return Ok(false);
         }
-        tracing::info!(member = %look.name(), "the writer has higher limits than this reader: the reader restarts");
-        look.change(&self.host, records::member_builds).await?;
+        tracing::info!(member = %assignment.name(), "the writer has higher limits than this reader: the reader restarts");
+        assignment
+            .change(&self.host, records::member_builds)
+            .await?;
         self.end_for_restart().await;
         Ok(true)
     }
 
     /// While the volume takes no writes and there is nobody to follow. It stays as it is, for a newer view has nothing more;
     /// one that stands on an old moment begins again.
-    async fn read_alone(&mut self, look: &Look, server: &Server) -> Result<Progress, StepError> {
+    async fn read_alone(
+        &mut self,
+        assignment: &Assignment,
+        server: &Server,
+    ) -> Result<Progress, StepError> {
         self.silent_since = None;
         if self.is_current {
-            return self.keep_reading(look, server).await;
+            return self.keep_reading(assignment, server).await;
         }
-        if look.cluster().writer_runs() {
+        if assignment.cluster().writer_runs() {
             return Ok(Progress::Waiting);
         }
-        tracing::info!(member = %look.name(), "the reader's view is old and there is no writer to follow: the reader restarts");
+        tracing::info!(member = %assignment.name(), "the reader's view is old and there is no writer to follow: the reader restarts");
         self.end_all(Stop::AtOnce).await;
         Ok(Progress::Done)
     }
 
     /// Tells the catalog that it answers, and keeps its parameters.
-    async fn keep_reading(&mut self, look: &Look, server: &Server) -> Result<Progress, StepError> {
+    async fn keep_reading(
+        &mut self,
+        assignment: &Assignment,
+        server: &Server,
+    ) -> Result<Progress, StepError> {
         let address = server.sql.address().await;
         let draining = self.succession.draining();
-        let member = look.member();
-        if !look.cluster().runs(member)
+        let member = assignment.member();
+        if !assignment.cluster().runs(member)
             || member.address != Some(address)
             || member.draining != draining
         {
-            look.change(&self.host, |cluster, at| {
-                let mut record = records::reader_runs(cluster, at, address)?;
-                record.members.get_mut(at.member)?.draining = draining;
-                Some(record)
-            })
-            .await?;
+            assignment
+                .change(&self.host, |cluster, at| {
+                    let mut record = records::reader_runs(cluster, at, address)?;
+                    record.members.get_mut(at.member)?.draining = draining;
+                    Some(record)
+                })
+                .await?;
             return Ok(Progress::Done);
         }
-        self.keep_parameters(look, server).await
+        self.keep_parameters(assignment, server).await
     }
 
     pub(super) fn overlay_bytes(&self) -> u64 {
@@ -184,53 +205,56 @@ impl Member {
 
     /// Sessions go first while the disk has room. Own pages never outgrow the reader's files.
     async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
-        Ok(self.has_disk_room() && server.cluster.has_clients().await?)
+        Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }
 
-    pub(super) fn has_disk_room(&self) -> bool {
+    pub(super) fn has_disk_space(&self) -> bool {
         disk_of(self.paths.root())
-            .is_some_and(|disk| disk.has_room_to_lead() && disk.free_bytes > self.overlay_bytes())
+            .is_some_and(|disk| disk.has_space_to_lead() && disk.free_bytes > self.overlay_bytes())
     }
 
     /// A reader whose own pages take much room begins again over a newer view, which has them. One after the other does, for
     /// the sake of those who read, until a reader takes twice as much as it should. True when this one has ended.
-    async fn leave_for_a_newer_view(&mut self, look: &Look) -> Result<bool, StepError> {
+    async fn leave_for_a_newer_view(&mut self, assignment: &Assignment) -> Result<bool, StepError> {
         let bytes = self.overlay_bytes();
         let cannot_wait = bytes / 2 > self.host.config.overlay_bytes_max;
         let ours = AtomicBool::new(false);
-        look.change(&self.host, |cluster, at| {
-            let mut others = cluster.members.iter().filter(|(id, _)| *id != at.member);
-            let may =
-                cannot_wait || others.all(|(_, member)| cluster.runs(member) || member.is_paused());
-            ours.store(may, Ordering::Relaxed);
-            may.then(|| records::member_builds(cluster, at)).flatten()
-        })
-        .await?;
+        assignment
+            .change(&self.host, |cluster, at| {
+                let mut others = cluster.members.iter().filter(|(id, _)| *id != at.member);
+                let may = cannot_wait
+                    || others.all(|(_, member)| cluster.runs(member) || member.is_paused());
+                ours.store(may, Ordering::Relaxed);
+                may.then(|| records::member_builds(cluster, at)).flatten()
+            })
+            .await?;
         if !ours.into_inner() {
             return Ok(false);
         }
-        tracing::info!(member = %look.name(), bytes, "the reader's overlay is too large: the reader restarts on a newer view");
+        tracing::info!(member = %assignment.name(), bytes, "the reader's overlay is too large: the reader restarts on a newer view");
         self.end_all(Stop::AtOnce).await;
         Ok(true)
     }
 
     /// A reader that gets no stream from a writer that serves lacks log that is gone: it begins again over a newer view.
-    async fn watch_stream(&mut self, look: &Look) -> Result<Progress, StepError> {
+    async fn watch_stream(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         let now = Instant::now();
         let since = *self.silent_since.get_or_insert(now);
         if now.saturating_duration_since(since) < STREAM_TIMEOUT {
             return Ok(Progress::Waiting);
         }
-        tracing::warn!(member = %look.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
-        look.change(&self.host, records::member_builds).await?;
+        tracing::warn!(member = %assignment.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
+        assignment
+            .change(&self.host, records::member_builds)
+            .await?;
         self.end_all(Stop::AtOnce).await;
         Ok(Progress::Done)
     }
 }
 
 /// Where the writer is followed, once it serves at the present epoch and while its node is not silent.
-fn writer_address(look: &Look) -> Option<SocketAddr> {
-    address_of_writer(look.cluster())
+fn writer_address(assignment: &Assignment) -> Option<SocketAddr> {
+    address_of_writer(assignment.cluster())
 }
 
 /// Where a cluster's writer is followed, as above.

@@ -5,41 +5,44 @@
 use std::net::SocketAddr;
 
 use quorate_rds::agent::{StepError, replica_slot};
-use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::{Cluster, ClusterFollowing};
 use quorate_rds::model::{Contact, Instance};
+use quorate_rds::offerings::Program;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Following, Part, Server};
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::reader::address_of_writer;
 
 impl Member {
     /// The role in which the writer's engine is to start.
-    pub(super) async fn part_of_writer(&mut self, look: &Look) -> Result<Part, StepError> {
+    pub(super) async fn part_of_writer(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<Part, StepError> {
         self.relay = None;
-        Ok(match look.cluster().followed() {
+        Ok(match assignment.cluster().followed() {
             None => Part::Writes,
-            Some(source) => Part::Replicates(self.writer_of(look, source).await?),
+            Some(source) => Part::Replicates(self.writer_of(assignment, source).await?),
         })
     }
 
     /// Whether its engine has a role that it can leave only by a restart.
-    pub(super) fn restarts_for_role(&self, look: &Look) -> bool {
-        let cluster = look.cluster();
+    pub(super) fn restarts_for_role(&self, assignment: &Assignment) -> bool {
+        let cluster = assignment.cluster();
         if cluster.followed().is_some() {
             // Readers share files only with a writer that has ended its recovery.
             let is_of_primary = self.follows_volume()
                 || self.engine.as_ref().is_some_and(|engine| engine.is_demoted);
             return is_of_primary && cluster.demotion().is_none();
         }
-        self.is_promoted(look) && cluster.access.is_open() && cluster.global.is_none()
+        self.is_promoted(assignment) && cluster.access.is_open() && cluster.global.is_none()
     }
 
     /// Promotes the running engine. That is quicker, and PostgreSQL's new timeline records where it left its source.
     pub(super) async fn promote_replica(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<(), StepError> {
         server.cluster.promote_replica().await?;
@@ -50,27 +53,28 @@ impl Member {
             // The next round then gives it a writer's configuration.
             engine.members.clear();
         }
-        self.open_endpoints(look, server).await
+        self.open_endpoints(assignment, server).await
     }
 
     /// Whether its engine follows a cluster that it should not follow any more.
-    pub(super) fn is_promoted(&self, look: &Look) -> bool {
+    pub(super) fn is_promoted(&self, assignment: &Assignment) -> bool {
         let replicates = |part| matches!(part, Part::Replicates(_));
         let engine = self.engine.as_ref();
-        look.cluster().followed().is_none() && engine.is_some_and(|engine| replicates(engine.part))
+        assignment.cluster().followed().is_none()
+            && engine.is_some_and(|engine| replicates(engine.part))
     }
 
     /// Keeps the writer's engine at the writer of the cluster that it follows, and says how it stands. None where it takes
     /// writes itself.
     pub(super) async fn follow_source(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<Option<Following>, StepError> {
-        let Some(source) = look.cluster().followed() else {
+        let Some(source) = assignment.cluster().followed() else {
             return Ok(None);
         };
-        let writer = self.writer_of(look, source).await?;
+        let writer = self.writer_of(assignment, source).await?;
         if let Some(writer) = writer {
             server.cluster.keep_source(self, writer).await?;
         }
@@ -89,14 +93,15 @@ impl Member {
     /// Where the writer of another cluster, or the primary of a DB instance, is followed.
     async fn writer_of(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         resource_id: &str,
     ) -> Result<Option<SocketAddr>, StepError> {
-        if look.cluster().demotion().is_some() {
+        if assignment.cluster().demotion().is_some() {
             self.relay = None;
             return Ok(None);
         }
-        let (host, replica) = (&self.host.base, &look.cluster().resource_id);
+        let host = &self.host.base;
+        let replica = &assignment.cluster().resource_id;
         if let Some(far) = host.catalog.view().read::<ClusterFollowing>(replica)? {
             let ClusterFollowing {
                 region,

@@ -15,9 +15,9 @@ use quorate_rds::model::{EventCategory, MemberState};
 use quorate_volume::protocol::VolumeId;
 use quorate_volume::redo::RedoSource;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Server, Stop};
 use crate::agent::layout::layout_of;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::capacity::Demand;
 
@@ -45,7 +45,7 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    async fn look_for_clients(&mut self, server: &Server) -> Result<(), EngineError> {
+    async fn poll_clients(&mut self, server: &Server) -> Result<(), EngineError> {
         // An engine that does not answer is not known to be idle.
         let since = self.idle_since.take();
         let activity = server.sql.activity().await?;
@@ -79,11 +79,11 @@ impl Meter {
 }
 
 impl Member {
-    pub(super) async fn keep_capacity(&mut self, look: &Look) -> Result<(), StepError> {
+    pub(super) async fn keep_capacity(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let (Some(server), Some(meter), Some(scaling)) = (
             self.server(),
             &mut self.meter,
-            look.cluster().scaling_of(look.member()),
+            assignment.cluster().scaling_of(assignment.member()),
         ) else {
             return Ok(());
         };
@@ -96,10 +96,8 @@ impl Member {
         {
             return Ok(());
         }
-        let (usage, host) = (
-            server.process().usage().await?,
-            HostUsage::read().map_err(EngineError::io("measure the host"))?,
-        );
+        let usage = server.process().usage().await?;
+        let host = HostUsage::read().map_err(EngineError::io("measure the host"))?;
         if let Some((at, cpu_s, granted)) = meter.last {
             meter.demand.note(
                 granted,
@@ -109,7 +107,8 @@ impl Member {
         }
         let of_host = Capacity((host.memory_bytes / Capacity::STEP.memory_bytes() as f64) as u16)
             .max(Capacity::STEP);
-        let (wanted, measured_at) = (meter.demand.wanted(scaling), Instant::now());
+        let wanted = meter.demand.wanted(scaling);
+        let measured_at = Instant::now();
         let granted = wanted.min(of_host);
         if meter.last.is_none_or(|(.., before)| before != granted) {
             server
@@ -131,7 +130,10 @@ impl Member {
             ),
         ];
         recorder.sample(
-            &metric_subjects(look.name(), Some((look.cluster_id(), look.writes()))),
+            &metric_subjects(
+                assignment.name(),
+                Some((assignment.cluster_id(), assignment.writes())),
+            ),
             recorder.period().0,
             &figures,
         );
@@ -140,7 +142,7 @@ impl Member {
             return Ok(());
         }
         if scaling.pauses() {
-            meter.look_for_clients(&server).await?;
+            meter.poll_clients(&server).await?;
         }
         meter.resize_cache(&server, granted);
         if wanted > granted && !std::mem::replace(&mut meter.has_outgrown_host, true) {
@@ -149,15 +151,15 @@ impl Member {
                 granted.acus(),
                 wanted.acus()
             );
-            self.announce(look, &message).await?;
+            self.announce(assignment, &message).await?;
         }
         Ok(())
     }
 
-    pub(super) fn is_idle(&self, look: &Look) -> bool {
+    pub(super) fn is_idle(&self, assignment: &Assignment) -> bool {
         let since = self.meter.as_ref().and_then(|meter| meter.idle_since);
         since
-            .zip(look.cluster().settings.scaling)
+            .zip(assignment.cluster().settings.scaling)
             .is_some_and(|(since, scaling)| {
                 scaling.pauses()
                     && since.elapsed().as_secs()
@@ -167,12 +169,12 @@ impl Member {
     }
 
     /// One step towards sleep, or one look during it.
-    pub(super) async fn pause(&mut self, look: &Look) -> Result<Progress, StepError> {
-        if look.member().state == MemberState::Running
+    pub(super) async fn pause(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
+        if assignment.member().state == MemberState::Running
             && let (Some(server), Some(meter)) = (self.server(), &mut self.meter)
         {
-            let is_followed = look.writes()
-                && look
+            let is_followed = assignment.writes()
+                && assignment
                     .cluster()
                     .readers()
                     .any(|(_, reader)| reader.state == MemberState::Running);
@@ -184,51 +186,54 @@ impl Member {
             if !is_drained || is_followed {
                 return Ok(Progress::Waiting);
             }
-            meter.look_for_clients(&server).await?;
-            if !self.is_idle(look) {
-                self.announce(look, "Pause was canceled for the DB instance.")
+            meter.poll_clients(&server).await?;
+            if !self.is_idle(assignment) {
+                self.announce(assignment, "Pause was canceled for the DB instance.")
                     .await?;
-                return self.resume(look).await;
+                return self.resume(assignment).await;
             }
             // Any change since this look may have been a resume, with a client behind it.
             let unchanged = |cluster: &_, at: &records::At<'_>| {
-                records::member_falls_asleep(cluster, at).filter(|_| cluster == look.cluster())
+                records::member_falls_asleep(cluster, at)
+                    .filter(|_| cluster == assignment.cluster())
             };
-            look.change(&self.host, unchanged).await?;
+            assignment.change(&self.host, unchanged).await?;
             return Ok(Progress::Done);
         }
-        if !look.member().sleeps() || self.mount.is_some() {
-            if look.writes()
+        if !assignment.member().sleeps() || self.mount.is_some() {
+            if assignment.writes()
                 && self
                     .mount_state()
                     .is_some_and(|state| state.ended.is_none())
             {
                 self.end_engine(Stop::InOrder).await;
-                self.let_segments_learn_the_end(look).await?;
+                self.let_segments_learn_the_end(assignment).await?;
             }
             self.end_all(Stop::InOrder).await;
-            self.tell_state(look, AuroraEngineState::Down, Some(String::from("paused")));
-            if look
+            self.report_state(
+                assignment,
+                AuroraEngineState::Down,
+                Some(String::from("paused")),
+            );
+            if assignment
                 .try_change(&self.host, None, records::member_sleeps)
                 .await?
             {
-                self.announce(look, "Successfully paused the DB instance.")
+                self.announce(assignment, "Successfully paused the DB instance.")
                     .await?;
             }
             return Ok(Progress::Done);
         }
-        if look.parameters()?.digest != look.member().parameters_applied.digest {
-            return self.resume(look).await;
+        if assignment.parameters()?.digest != assignment.member().parameters_applied.digest {
+            return self.resume(assignment).await;
         }
         Ok(Progress::Asleep)
     }
 
     /// Segments learn from the writer's next heartbeat that its last records are complete. Without that they cannot be archived.
-    async fn let_segments_learn_the_end(&self, look: &Look) -> Result<(), StepError> {
-        let (catalog, volume) = (
-            &self.host.base.catalog,
-            VolumeId(look.cluster().resource_id.clone()),
-        );
+    async fn let_segments_learn_the_end(&self, assignment: &Assignment) -> Result<(), StepError> {
+        let catalog = &self.host.base.catalog;
+        let volume = VolumeId(assignment.cluster().resource_id.clone());
         let Some(layout) = layout_of(catalog.view(), &volume)? else {
             return Ok(());
         };
@@ -241,7 +246,7 @@ impl Member {
         let learned = async {
             let mut before = None;
             // A connection that resumes the member does not wait for this.
-            while look.is_current(catalog) {
+            while assignment.is_current(catalog) {
                 let end = source
                     .complete()
                     .await
@@ -259,20 +264,21 @@ impl Member {
         Ok(())
     }
 
-    async fn resume(&self, look: &Look) -> Result<Progress, StepError> {
-        look.change(&self.host, |cluster, at| {
-            records::resumed(cluster, |name| name == at.member)
-        })
-        .await?;
+    async fn resume(&self, assignment: &Assignment) -> Result<Progress, StepError> {
+        assignment
+            .change(&self.host, |cluster, at| {
+                records::resumed(cluster, |name| name == at.member)
+            })
+            .await?;
         Ok(Progress::Done)
     }
 
-    async fn announce(&self, look: &Look, message: &str) -> Result<(), StepError> {
+    async fn announce(&self, assignment: &Assignment, message: &str) -> Result<(), StepError> {
         let base = &self.host.base;
         let (id, event) = instance_event(
             UnixMillis::now(),
             &base.config.owner,
-            look.name(),
+            assignment.name(),
             message,
             EventCategory::Notification,
         );

@@ -13,10 +13,10 @@ use quorate_volume::Layout;
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
 use quorate_volume_fs::fuse::take_away;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Part, Stop};
 use crate::agent::host::MountHandle;
 use crate::agent::layout::layout_of;
-use crate::agent::look::Look;
 use crate::agent::member::{Member, Mount};
 use crate::agent::mount::MountProcess;
 use crate::agent::moving::Moving;
@@ -32,7 +32,7 @@ impl Member {
     /// Does one step.
     pub(super) async fn perform(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         step: MemberStep,
     ) -> Result<Progress, StepError> {
         match step {
@@ -40,39 +40,43 @@ impl Member {
             MemberStep::StopInOrder => self.end_all(Stop::InOrder).await,
             MemberStep::NoteStopped => {
                 self.failing_since = None;
-                self.tell_state(look, AuroraEngineState::Down, None);
-                look.change(&self.host, records::member_stopped).await?;
+                self.report_state(assignment, AuroraEngineState::Down, None);
+                assignment
+                    .change(&self.host, records::member_stopped)
+                    .await?;
                 return Ok(Progress::Waiting);
             }
-            MemberStep::Pause => return self.pause(look).await,
-            MemberStep::LetGo => return self.let_go(look).await,
-            MemberStep::GiveUp => self.give_up(look).await,
-            MemberStep::MountWriter => self.mount_writer(look).await?,
-            MemberStep::Seal => self.seal(look).await?,
-            MemberStep::Promote => self.promote(look).await?,
-            MemberStep::Remount => self.remount(look).await,
+            MemberStep::Pause => return self.pause(assignment).await,
+            MemberStep::LetGo => return self.let_go(assignment).await,
+            MemberStep::GiveUp => self.give_up(assignment).await,
+            MemberStep::MountWriter => self.mount_writer(assignment).await?,
+            MemberStep::Seal => self.seal(assignment).await?,
+            MemberStep::Promote => self.promote(assignment).await?,
+            MemberStep::Remount => self.remount(assignment).await,
             MemberStep::MountReader if self.rests() => {
-                self.tell_waiting(look, "the last mount was unusable");
+                self.tell_waiting(assignment, "the last mount was unusable");
                 return Ok(Progress::Waiting);
             }
-            MemberStep::MountReader => return self.mount_reader(look).await,
-            MemberStep::Initialize => return self.initialize(look).await,
-            MemberStep::StartWriter if self.asks_other_regions(look).await? => {}
-            MemberStep::StartWriter => self.start_writer(look).await?,
-            MemberStep::StartReader => self.start_reader(look).await?,
-            MemberStep::Restart => self.restart(look).await?,
-            MemberStep::Upgrade => return self.go_on_upgrading(look).await,
-            MemberStep::Supervise if look.writes() => return self.supervise_writer(look).await,
-            MemberStep::Supervise => return self.supervise_reader(look).await,
+            MemberStep::MountReader => return self.mount_reader(assignment).await,
+            MemberStep::Initialize => return self.initialize(assignment).await,
+            MemberStep::StartWriter if self.asks_other_regions(assignment).await? => {}
+            MemberStep::StartWriter => self.start_writer(assignment).await?,
+            MemberStep::StartReader => self.start_reader(assignment).await?,
+            MemberStep::Restart => self.restart(assignment).await?,
+            MemberStep::Upgrade => return self.go_on_upgrading(assignment).await,
+            MemberStep::Supervise if assignment.writes() => {
+                return self.supervise_writer(assignment).await;
+            }
+            MemberStep::Supervise => return self.supervise_reader(assignment).await,
             MemberStep::Wait(why) => {
-                self.tell_waiting(look, why);
+                self.tell_waiting(assignment, why);
                 return Ok(Progress::Waiting);
             }
         }
         Ok(Progress::Done)
     }
 
-    pub(super) fn tell_waiting(&mut self, look: &Look, why: &str) {
+    pub(super) fn tell_waiting(&mut self, assignment: &Assignment, why: &str) {
         let opening = self.mount_state().and_then(|state| state.opening);
         let state = if self.mount.is_some() {
             AuroraEngineState::Mounting
@@ -80,7 +84,7 @@ impl Member {
             AuroraEngineState::Down
         };
         let detail = opening.map_or_else(|| why.to_owned(), |opening| format!("{why}: {opening}"));
-        self.tell_state(look, state, Some(detail));
+        self.report_state(assignment, state, Some(detail));
     }
 
     /// The member is in no record, or placed elsewhere. Only when a quorum confirms that is what it left here removed.
@@ -110,94 +114,101 @@ impl Member {
         Ok(())
     }
 
-    async fn let_go(&mut self, look: &Look) -> Result<Progress, StepError> {
+    async fn let_go(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         self.remove().await?;
         let node = self.host.base.config.node.clone();
-        look.change(&self.host, |cluster, at| {
-            records::member_let_go(cluster, at.member, &node)
-        })
-        .await?;
+        assignment
+            .change(&self.host, |cluster, at| {
+                records::member_let_go(cluster, at.member, &node)
+            })
+            .await?;
         Ok(Progress::Waiting)
     }
 
     /// Ends what is left of the writer, and says so: the controller names another one, or another epoch.
-    pub(super) async fn give_up(&mut self, look: &Look) {
+    pub(super) async fn give_up(&mut self, assignment: &Assignment) {
         let why = self.mount_state().and_then(|state| state.ended);
         let why = why.unwrap_or_else(|| String::from("the database engine has ended"));
         self.end_all(Stop::AtOnce).await;
-        self.gave_up = Some(look.epoch());
-        self.tell_state(look, AuroraEngineState::Down, Some(why));
+        self.gave_up = Some(assignment.epoch());
+        self.report_state(assignment, AuroraEngineState::Down, Some(why));
     }
 
-    pub(super) fn layout(&self, look: &Look) -> Result<Layout, StepError> {
-        let volume = VolumeId(look.cluster().resource_id.clone());
+    pub(super) fn layout(&self, assignment: &Assignment) -> Result<Layout, StepError> {
+        let volume = VolumeId(assignment.cluster().resource_id.clone());
         let layout = layout_of(self.host.base.catalog.view(), &volume)?;
         layout
             .ok_or_else(|| StepError::Host(String::from("the cluster's volume is not placed yet")))
     }
 
-    async fn mount_writer(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn mount_writer(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let mode = MountMode::Writer {
-            epoch: VolumeEpoch(look.epoch().0),
-            format: !look.cluster().created,
+            epoch: VolumeEpoch(assignment.epoch().0),
+            format: !assignment.cluster().created,
         };
-        self.prepare_folder(look)?;
-        if !self.claim_epoch(look).await? {
+        self.prepare_folder(assignment)?;
+        if !self.claim_epoch(assignment).await? {
             return Ok(());
         }
-        self.start_mount(look, mode, Some(look.epoch())).await
+        self.start_mount(assignment, mode, Some(assignment.epoch()))
+            .await
     }
 
     /// Puts on record that the volume is opened at this epoch. False if it was before, or another member writes by now: the
     /// next look sees that.
-    pub(super) async fn claim_epoch(&self, look: &Look) -> Result<bool, StepError> {
-        opened::write(self.paths.root(), look.epoch())?;
-        look.try_change(&self.host, None, records::volume_opened)
+    pub(super) async fn claim_epoch(&self, assignment: &Assignment) -> Result<bool, StepError> {
+        opened::write(self.paths.root(), assignment.epoch())?;
+        assignment
+            .try_change(&self.host, None, records::volume_opened)
             .await
     }
 
     /// Segments that were restarted know of an old moment to be complete. Beside a writer that runs its log leads on from
     /// there, and nobody is led here before it does.
-    async fn mount_reader(&mut self, look: &Look) -> Result<Progress, StepError> {
-        let alone = !look.cluster().writer_runs();
+    async fn mount_reader(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
+        let alone = !assignment.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
             overlay: self.overlay(Slot::First),
             alone,
             // The writer of a replica cluster never ends its recovery, so its pages may go back at any time.
-            follows: look.engine().shares_files() && !alone && look.cluster().replicates.is_none(),
+            follows: assignment.engine().shares_files()
+                && !alone
+                && assignment.cluster().replicates.is_none(),
         };
-        look.change(&self.host, records::member_builds).await?;
-        self.prepare_folder(look)?;
+        assignment
+            .change(&self.host, records::member_builds)
+            .await?;
+        self.prepare_folder(assignment)?;
         if matches!(mode, MountMode::Reader { follows: true, .. })
-            && self.awaits_checkpoint(look).await
+            && self.awaits_checkpoint(assignment).await
         {
-            self.tell_waiting(look, "waiting for the writer's checkpoint");
+            self.tell_waiting(assignment, "waiting for the writer's checkpoint");
             return Ok(Progress::Waiting);
         }
-        self.start_mount(look, mode, None).await?;
+        self.start_mount(assignment, mode, None).await?;
         self.is_alone = alone;
-        self.view_follows = look.cluster().unrepeatable_at;
+        self.view_follows = assignment.cluster().unrepeatable_at;
         self.is_current = alone;
         Ok(Progress::Done)
     }
 
     async fn start_mount(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         mode: MountMode,
         at: Option<quorate_base::Epoch>,
     ) -> Result<(), StepError> {
-        self.tell_state(look, AuroraEngineState::Mounting, None);
+        self.report_state(assignment, AuroraEngineState::Mounting, None);
         self.clear_slot(Slot::Second);
         self.slot = Slot::First;
-        self.mount = Some(self.spawn_mount(look, mode, at, self.slot).await?);
+        self.mount = Some(self.spawn_mount(assignment, mode, at, self.slot).await?);
         Ok(())
     }
 
     pub(super) async fn spawn_mount(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         mode: MountMode,
         at: Option<quorate_base::Epoch>,
         slot: Slot,
@@ -208,7 +219,7 @@ impl Member {
         take_away(&mountpoint);
         std::fs::create_dir_all(&mountpoint)
             .map_err(quorate_engines::EngineError::io("make a mount point"))?;
-        let layout = self.layout(look)?;
+        let layout = self.layout(assignment)?;
         let moving = matches!(mode, MountMode::Reader { follows: true, .. }).then(Moving::new);
         let spec = MountSpec {
             identity: self.host.config.identity.clone(),
@@ -239,21 +250,21 @@ impl Member {
         })
     }
 
-    async fn initialize(&mut self, look: &Look) -> Result<Progress, StepError> {
+    async fn initialize(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         if self.paths.data().join(INITIALIZED).exists() {
-            return self.start_writer(look).await.map(|()| Progress::Done);
+            return self.start_writer(assignment).await.map(|()| Progress::Done);
         }
-        if let Some(id) = &look.cluster().instance_snapshot {
-            if self.import_snapshot(look, id).await? == Progress::Waiting {
+        if let Some(id) = &assignment.cluster().instance_snapshot {
+            if self.import_snapshot(assignment, id).await? == Progress::Waiting {
                 return Ok(Progress::Waiting);
             }
         } else {
-            self.tell_state(
-                look,
+            self.report_state(
+                assignment,
                 AuroraEngineState::Starting,
                 Some(String::from("creating an empty database")),
             );
-            look.engine().make_files(self, look).await?;
+            assignment.engine().make_files(self, assignment).await?;
         }
         std::fs::write(self.paths.data().join(INITIALIZED), b"")
             .map_err(quorate_engines::EngineError::io("mark the volume as made"))?;
@@ -261,15 +272,19 @@ impl Member {
     }
 
     /// Starts the engine over the mount.
-    pub(super) async fn start_engine(&mut self, look: &Look, part: Part) -> Result<(), StepError> {
-        self.tell_state(look, AuroraEngineState::Starting, None);
-        let listen = listen_address(&self.host.base, look.member().address)?;
-        let engine = self.launch(look, listen, part, self.slot).await?;
+    pub(super) async fn start_engine(
+        &mut self,
+        assignment: &Assignment,
+        part: Part,
+    ) -> Result<(), StepError> {
+        self.report_state(assignment, AuroraEngineState::Starting, None);
+        let listen = listen_address(&self.host.base, assignment.member().address)?;
+        let engine = self.launch(assignment, listen, part, self.slot).await?;
         let is_beside_writer = matches!(part, Part::Reads(Some(_)));
         let ready = tokio::select! {
             ready = engine.server.sql.wait_ready(START_TIMEOUT) => ready,
-            () = self.writer_is_gone(look), if is_beside_writer => {
-                tracing::info!(member = %look.name(), "there is no writer to follow: the reader restarts without one");
+            () = self.writer_is_gone(assignment), if is_beside_writer => {
+                tracing::info!(member = %assignment.name(), "there is no writer to follow: the reader restarts without one");
                 self.engine = Some(engine);
                 self.end_all(Stop::AtOnce).await;
                 return Ok(());
@@ -281,30 +296,30 @@ impl Member {
             let has_files = self
                 .mount_state()
                 .is_some_and(|state| state.ended.is_none());
-            if has_files && look.cluster().unwritable.is_none() {
+            if has_files && assignment.cluster().unwritable.is_none() {
                 self.withheld
-                    .try_others(&engine.digest, Some(&look.groups()), &e);
+                    .try_others(&engine.digest, Some(&assignment.groups()), &e);
             }
             return Err(e.into());
         }
         self.withheld.came_up(&engine.digest);
-        self.adopt(engine, look);
+        self.adopt(engine, assignment);
         Ok(())
     }
 
     /// Waits until the volume takes no writes and its writer does not run: what a reader was to follow from an old moment
     /// does not come.
-    async fn writer_is_gone(&self, look: &Look) {
+    async fn writer_is_gone(&self, assignment: &Assignment) {
         let catalog = &self.host.base.catalog;
         let mut bell = catalog.view().subscribe();
         let is_gone = |cluster: &Cluster| cluster.unwritable.is_some() && !cluster.writer_runs();
         loop {
             bell.mark_unchanged();
-            match Look::at(catalog, &self.resource_id) {
+            match Assignment::at(catalog, &self.resource_id) {
                 Ok(Some(now)) if is_gone(now.cluster()) => return,
                 Ok(_) => {}
                 Err(e) => {
-                    tracing::warn!(member = %look.name(), error = %e, "a reader's cluster cannot be read")
+                    tracing::warn!(member = %assignment.name(), error = %e, "a reader's cluster cannot be read")
                 }
             }
             if bell.changed().await.is_err() {
@@ -313,11 +328,15 @@ impl Member {
         }
     }
 
-    pub(super) async fn restart(&mut self, look: &Look) -> Result<(), StepError> {
-        tracing::info!(member = %look.name(), "restarting as requested");
-        look.change(&self.host, records::member_builds).await?;
+    pub(super) async fn restart(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+        tracing::info!(member = %assignment.name(), "restarting as requested");
+        assignment
+            .change(&self.host, records::member_builds)
+            .await?;
         self.end_for_restart().await;
-        look.change(&self.host, records::member_rebooted).await
+        assignment
+            .change(&self.host, records::member_rebooted)
+            .await
     }
 }
 

@@ -23,7 +23,7 @@ pub(super) struct StorageWatch {
 
 impl StorageWatch {
     /// Takes a look. A sentence for the cluster's detail while the volume takes no writes.
-    pub(super) fn look(&mut self, status: &VolumeStatus, now: Instant) -> Option<String> {
+    pub(super) fn poll(&mut self, status: &VolumeStatus, now: Instant) -> Option<String> {
         if status.last <= status.vdl {
             self.waits = None;
             return None;
@@ -97,12 +97,12 @@ mod tests {
         let mut watch = StorageWatch::default();
         let start = Instant::now();
         let stuck = status(10, 12, [10, 10, 10, 12, 12, 12]);
-        assert_eq!(watch.look(&stuck, start), None);
-        assert_eq!(watch.look(&stuck, start + STALL / 2), None);
-        let told = watch.look(&stuck, start + STALL);
+        assert_eq!(watch.poll(&stuck, start), None);
+        assert_eq!(watch.poll(&stuck, start + STALL / 2), None);
+        let told = watch.poll(&stuck, start + STALL);
         let expected = "storage: fewer than four segments of protection group 1 answer";
         assert_eq!(told.as_deref(), Some(expected));
-        assert_eq!(watch.look(&status(12, 12, [12; 6]), start + STALL), None);
+        assert_eq!(watch.poll(&status(12, 12, [12; 6]), start + STALL), None);
     }
 
     #[test]
@@ -112,7 +112,7 @@ mod tests {
         for step in 0..10 {
             let vdl = 10 + u64::from(step);
             let busy = status(vdl, vdl + 1_000, [vdl, vdl, vdl, vdl, vdl + 500, vdl + 500]);
-            assert_eq!(watch.look(&busy, start + STALL * step), None);
+            assert_eq!(watch.poll(&busy, start + STALL * step), None);
         }
     }
 
@@ -121,8 +121,8 @@ mod tests {
         let mut watch = StorageWatch::default();
         let start = Instant::now();
         let alone = status(10, 12, [10; 6]);
-        assert_eq!(watch.look(&alone, start), None);
-        let told = watch.look(&alone, start + STALL);
+        assert_eq!(watch.poll(&alone, start), None);
+        let told = watch.poll(&alone, start + STALL);
         assert_eq!(told.as_deref(), Some("storage: no segment answers"));
     }
 }

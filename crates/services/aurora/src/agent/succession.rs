@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use quorate_engines::{EngineError, HostUsage, MemberPaths};
 use quorate_rds::agent::{Quota, StepError, listen_address};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Engine, Part, Server, Stop};
-use crate::agent::look::Look;
 use crate::agent::member::{Member, Mount, STOP_TIMEOUT};
 use crate::agent::reader::{STREAM_TIMEOUT, address_of_writer};
 use crate::decide::succession::{
@@ -94,12 +94,16 @@ impl Sibling {
 
 impl Member {
     /// Begins a succession that is due, or takes the next step of one. True if another engine serves now.
-    pub(super) async fn keep_succession(&mut self, look: &Look, serving: &Server) -> bool {
+    pub(super) async fn keep_succession(
+        &mut self,
+        assignment: &Assignment,
+        serving: &Server,
+    ) -> bool {
         let slot = self.slot;
         let result = match self.succession.sibling.take() {
-            None => self.mount_successor(look, serving).await,
+            None => self.mount_successor(assignment, serving).await,
             Some(mut sibling) => {
-                let goes_on = self.advance(look, serving, &mut sibling).await;
+                let goes_on = self.advance(assignment, serving, &mut sibling).await;
                 self.succession.sibling = Some(sibling);
                 if !matches!(goes_on, Ok(true)) {
                     self.end_sibling().await;
@@ -108,7 +112,7 @@ impl Member {
             }
         };
         if let Err(error) = result {
-            tracing::warn!(member = %look.name(), %error, "the reader's second engine has failed");
+            tracing::warn!(member = %assignment.name(), %error, "the reader's second engine has failed");
             self.succession.failed_at = Some(Instant::now());
         }
         self.slot != slot
@@ -117,19 +121,26 @@ impl Member {
     /// Whether a full overlay is left to a successor. A serverless member's capacity has no room for two engines.
     pub(super) async fn can_have_successor(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         serving: &Server,
     ) -> Result<bool, EngineError> {
         if serving.replaceable.is_none()
-            || look.cluster().scaling_of(look.member()).is_some()
-            || !self.has_disk_room()
+            || assignment
+                .cluster()
+                .scaling_of(assignment.member())
+                .is_some()
+            || !self.has_disk_space()
         {
             return Ok(false);
         }
         Ok(self.succession.is_under_way() || has_memory_for_another(serving).await?)
     }
 
-    async fn mount_successor(&mut self, look: &Look, serving: &Server) -> Result<(), StepError> {
+    async fn mount_successor(
+        &mut self,
+        assignment: &Assignment,
+        serving: &Server,
+    ) -> Result<(), StepError> {
         let facts = SuccessorFacts {
             overlay_bytes: self.overlay_bytes(),
             first_bytes: self.succession.first_bytes,
@@ -137,12 +148,12 @@ impl Member {
             since_failure: self.succession.failed_at.map(|at| at.elapsed()),
         };
         if !is_successor_due(facts)
-            || !look.cluster().writer_runs()
-            || !self.can_have_successor(look, serving).await?
+            || !assignment.cluster().writer_runs()
+            || !self.can_have_successor(assignment, serving).await?
         {
             return Ok(());
         }
-        tracing::info!(member = %look.name(), bytes = facts.overlay_bytes, "the reader's overlay is too large: a successor starts");
+        tracing::info!(member = %assignment.name(), bytes = facts.overlay_bytes, "the reader's overlay is too large: a successor starts");
         let slot = self.slot.other();
         let account = &self.host.base.account;
         MemberPaths::new(&slot.folder(self.paths.root()), account)?.prepare(account)?;
@@ -153,7 +164,7 @@ impl Member {
             follows: false,
         };
         self.succession.sibling = Some(Sibling {
-            mount: self.spawn_mount(look, mode, None, slot).await?,
+            mount: self.spawn_mount(assignment, mode, None, slot).await?,
             engine: None,
             stage: Stage::Mounting,
             since: Instant::now(),
@@ -164,17 +175,17 @@ impl Member {
     /// False once the sibling is not needed any more.
     async fn advance(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         serving: &Server,
         sibling: &mut Sibling,
     ) -> Result<bool, StepError> {
         sibling.check_alive()?;
         match &mut sibling.stage {
-            Stage::Draining { .. } => return self.drain(look, sibling).await,
+            Stage::Draining { .. } => return self.drain(assignment, sibling).await,
             _ if sibling.since.elapsed() > READY_WITHIN => {
                 return Err(StepError::Host(String::from("it does not catch up")));
             }
-            Stage::Mounting => self.launch_successor(look, sibling).await?,
+            Stage::Mounting => self.launch_successor(assignment, sibling).await?,
             Stage::Recovering(waiting) => {
                 if let Some(ready) = waiting.try_join_next() {
                     ready.expect("waiting does not panic")?;
@@ -184,24 +195,30 @@ impl Member {
             Stage::CatchingUp => {
                 let successor = sibling.server();
                 let caught_up = async {
-                    Ok(self.keep_following(look, &successor).await?
+                    Ok(self.keep_following(assignment, &successor).await?
                         && has_reached(&successor, serving).await?)
                 };
                 if poll(caught_up).await == Some(true) {
-                    self.switch_to(look, sibling).await;
+                    self.switch_to(assignment, sibling).await;
                 }
             }
         }
         Ok(true)
     }
 
-    async fn launch_successor(&self, look: &Look, sibling: &mut Sibling) -> Result<(), StepError> {
+    async fn launch_successor(
+        &self,
+        assignment: &Assignment,
+        sibling: &mut Sibling,
+    ) -> Result<(), StepError> {
         if sibling.mount.process.state().borrow().mounted.is_none() {
             return Ok(());
         }
         let listen = listen_address(&self.host.base, None)?;
-        let part = Part::Reads(address_of_writer(look.cluster()));
-        let engine = self.launch(look, listen, part, self.slot.other()).await?;
+        let part = Part::Reads(address_of_writer(assignment.cluster()));
+        let engine = self
+            .launch(assignment, listen, part, self.slot.other())
+            .await?;
         let sql = engine.server.sql.clone();
         let mut waiting = JoinSet::new();
         waiting.spawn(async move { sql.wait_ready(READY_WITHIN).await });
@@ -211,21 +228,25 @@ impl Member {
     }
 
     /// Whether the sibling's engine streams the writer's log.
-    async fn keep_following(&self, look: &Look, server: &Server) -> Result<bool, StepError> {
-        if let Some(writer) = address_of_writer(look.cluster()) {
+    async fn keep_following(
+        &self,
+        assignment: &Assignment,
+        server: &Server,
+    ) -> Result<bool, StepError> {
+        if let Some(writer) = address_of_writer(assignment.cluster()) {
             server.cluster.keep_source(self, writer).await?;
         }
         let following = server.cluster.following().await?;
         if following.lag_ms != Some(0) {
             server.cluster.end_blockers().await?;
         }
-        server.cluster.keep_lags(self, look).await?;
+        server.cluster.keep_lags(self, assignment).await?;
         Ok(following.streams)
     }
 
     /// The two change places. The next round tells the catalog, and so the endpoints.
-    async fn switch_to(&mut self, look: &Look, sibling: &mut Sibling) {
-        tracing::info!(member = %look.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
+    async fn switch_to(&mut self, assignment: &Assignment, sibling: &mut Sibling) {
+        tracing::info!(member = %assignment.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
         let successor = std::mem::replace(&mut sibling.engine, self.engine.take());
         std::mem::swap(
             self.mount.as_mut().expect("a reader serves"),
@@ -239,10 +260,14 @@ impl Member {
         };
         self.slot = self.slot.other();
         self.succession.first_bytes = self.overlay_bytes();
-        self.adopt(successor.expect("it has caught up"), look);
+        self.adopt(successor.expect("it has caught up"), assignment);
     }
 
-    async fn drain(&self, look: &Look, sibling: &mut Sibling) -> Result<bool, StepError> {
+    async fn drain(
+        &self,
+        assignment: &Assignment,
+        sibling: &mut Sibling,
+    ) -> Result<bool, StepError> {
         let former = sibling.server();
         let Stage::Draining {
             address,
@@ -252,17 +277,20 @@ impl Member {
         else {
             unreachable!("only a former engine drains")
         };
-        if look.member().address == Some(*address) {
+        if assignment.member().address == Some(*address) {
             sibling.since = Instant::now();
         }
         let asking = async {
             Ok((
-                self.keep_following(look, &former).await?,
+                self.keep_following(assignment, &former).await?,
                 former.cluster.has_clients().await?,
             ))
         };
         let (streams, has_clients) = poll(asking).await.unwrap_or((false, true));
-        if streams || !look.cluster().writer_runs() || look.cluster().unwritable.is_some() {
+        if streams
+            || !assignment.cluster().writer_runs()
+            || assignment.cluster().unwritable.is_some()
+        {
             *streamed_at = Instant::now();
         }
         let step = decide_drain(DrainFacts {
@@ -270,11 +298,11 @@ impl Member {
             drain_time: self.host.config.drain_time,
             has_clients,
             is_stale: streamed_at.elapsed() > STREAM_TIMEOUT,
-            has_disk_room: self.has_disk_room(),
+            has_disk_space: self.has_disk_space(),
         });
         match (step, &former.replaceable) {
             (Drain::End, _) => {
-                tracing::info!(member = %look.name(), has_clients, "the reader's former engine ends")
+                tracing::info!(member = %assignment.name(), has_clients, "the reader's former engine ends")
             }
             (Drain::CloseIdle, Some(former)) => {
                 poll(async { Ok(former.end_idle_sessions().await?) }).await;

@@ -16,8 +16,8 @@ use quorate_rds::clusters::records::At;
 use quorate_rds::events::cluster_event;
 use quorate_rds::model::{EventCategory, UpgradeStage};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Server, Stop};
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::upgraded;
 
@@ -25,27 +25,27 @@ impl Member {
     /// One round of an upgrade while the earlier version serves. True when its server was stopped for it.
     pub(super) async fn keep_upgrade(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<bool, StepError> {
-        let Some(wanted) = &look.cluster().upgrades.present else {
+        let Some(wanted) = &assignment.cluster().upgrades.present else {
             // Its remains are removed before the next start.
             self.upgrading = None;
             return Ok(false);
         };
         let Some(upgrading) = &mut self.upgrading else {
-            match self.begin_check(look, wanted, server).await {
+            match self.begin_check(assignment, wanted, server).await {
                 Err(StepError::Catalog(e)) => return Err(e.into()),
-                Err(e) => self.give_up_upgrade(look, &e.reason()).await?,
+                Err(e) => self.give_up_upgrade(assignment, &e.reason()).await?,
                 Ok(()) => {}
             }
             return Ok(false);
         };
-        match upgrading.look().await {
+        match upgrading.poll().await {
             Ok(Phase::Checking) => return Ok(false),
             Ok(_) => {}
             Err(e) => {
-                self.give_up_upgrade(look, &e.reason()).await?;
+                self.give_up_upgrade(assignment, &e.reason()).await?;
                 return Ok(false);
             }
         }
@@ -54,18 +54,19 @@ impl Member {
                 let message =
                     "The pre-check finished for the database cluster engine version upgrade.";
                 let told = Some((message, EventCategory::Maintenance));
-                look.change_and_tell(&self.host, told, |cluster, at| {
-                    let mut record = written_by(cluster, at)?;
-                    let major = &mut record.upgrades.present.as_mut()?.major;
-                    let is_news = major.stage == UpgradeStage::Checking;
-                    major.stage = UpgradeStage::Checked;
-                    is_news.then_some(record)
-                })
-                .await?;
+                assignment
+                    .change_and_tell(&self.host, told, |cluster, at| {
+                        let mut record = written_by(cluster, at)?;
+                        let major = &mut record.upgrades.present.as_mut()?.major;
+                        let is_news = major.stage == UpgradeStage::Checking;
+                        major.stage = UpgradeStage::Checked;
+                        is_news.then_some(record)
+                    })
+                    .await?;
                 Ok(false)
             }
             UpgradeStage::Changing => {
-                self.begin_change(look).await?;
+                self.begin_change(assignment).await?;
                 Ok(true)
             }
             UpgradeStage::Checked | UpgradeStage::Saving(_) => Ok(false),
@@ -75,31 +76,32 @@ impl Member {
     /// Has an empty copy made for the later version, and the data checked against it.
     async fn begin_check(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &ClusterUpgrade,
         server: &Server,
     ) -> Result<(), StepError> {
-        tracing::info!(member = %look.name(), to = wanted.major.to, "an upgrade of the cluster is checked");
+        tracing::info!(member = %assignment.name(), to = wanted.major.to, "an upgrade of the cluster is checked");
         self.settle(None).await?;
         let base = &self.host.base;
         let place = MemberPaths::new(&self.paths.data().join(upgraded::FOLDER), &base.account)?;
-        prepare_folder(base, &place, &look.cluster().resource_id)?;
+        prepare_folder(base, &place, &assignment.cluster().resource_id)?;
         let tool = server
             .cluster
             .clone()
-            .upgrade_tool(self, look, wanted, &place)?;
+            .upgrade_tool(self, assignment, wanted, &place)?;
         self.upgrading = Some(Upgrading::begin(tool, place, self.bell.clone()));
         Ok(())
     }
 
     /// Stops the server, and has its data brought over. Readers serve what they have.
-    async fn begin_change(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn begin_change(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         if let Some(upgrading) = &self.upgrading {
             upgrading.before_stop().await?;
         }
         let message = "Upgrade in progress: Upgrading writer.";
         let told = Some((message, EventCategory::Maintenance));
-        look.change_and_tell(&self.host, told, records::member_builds)
+        assignment
+            .change_and_tell(&self.host, told, records::member_builds)
             .await?;
         self.end_engine(Stop::InOrder).await;
         match &mut self.upgrading {
@@ -111,32 +113,35 @@ impl Member {
     }
 
     /// One round of an upgrade while nobody writes.
-    pub(super) async fn go_on_upgrading(&mut self, look: &Look) -> Result<Progress, StepError> {
+    pub(super) async fn go_on_upgrading(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<Progress, StepError> {
         let why = String::from("upgrading the data to another major version");
-        self.tell_state(look, AuroraEngineState::Starting, Some(why));
-        let wanted = look.cluster().upgrades.present.as_ref();
+        self.report_state(assignment, AuroraEngineState::Starting, Some(why));
+        let wanted = assignment.cluster().upgrades.present.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
             self.upgrading = None;
             return Ok(Progress::Done);
         };
-        match upgrading.look().await {
+        match upgrading.poll().await {
             Ok(Phase::Whole) => {}
             Ok(_) => return Ok(Progress::Waiting),
             Err(e) => {
-                self.give_up_upgrade(look, &e.reason()).await?;
+                self.give_up_upgrade(assignment, &e.reason()).await?;
                 return Ok(Progress::Done);
             }
         }
-        upgraded::mark(&self.paths.data(), look.epoch().next())
+        upgraded::mark(&self.paths.data(), assignment.epoch().next())
             .map_err(EngineError::io("mark the upgraded copy"))?;
-        self.declare_upgraded(look).await?;
+        self.declare_upgraded(assignment).await?;
         Ok(Progress::Done)
     }
 
     /// The moment from which on the copy counts. No log leads from one version to the other, so that of before ends.
-    async fn declare_upgraded(&self, look: &Look) -> Result<(), StepError> {
+    async fn declare_upgraded(&self, assignment: &Assignment) -> Result<(), StepError> {
         let base = &self.host.base;
-        let resource_id = &look.cluster().resource_id;
+        let resource_id = &assignment.cluster().resource_id;
         let declared = retry(|| async {
             let clusters = base.catalog.list::<Cluster>().await?;
             let mut clusters = clusters.into_iter();
@@ -144,9 +149,9 @@ impl Member {
                 return Ok(());
             };
             let at = At {
-                member: look.name(),
+                member: assignment.name(),
                 node: &base.config.node,
-                epoch: look.epoch(),
+                epoch: assignment.epoch(),
                 now: UnixMillis::now(),
             };
             let Some(record) = records::upgraded(&read.record, &at) else {
@@ -164,7 +169,8 @@ impl Member {
                 }
             }
             let message = "Database cluster engine major version has been upgraded.";
-            let (owner, category) = (&base.config.owner, EventCategory::Maintenance);
+            let owner = &base.config.owner;
+            let category = EventCategory::Maintenance;
             let (id, event) = cluster_event(at.now, owner, &read.id, message, category);
             base.catalog.commit(txn.put(&id, &event)).await.map(|_| ())
         });
@@ -172,9 +178,9 @@ impl Member {
     }
 
     /// Puts an upgraded copy in its place if the catalog says that it counts, and removes what is left of others.
-    pub(super) async fn settle_upgrade(&self, look: &Look) -> Result<(), StepError> {
-        if self.settle(look.cluster().upgrades.last).await? {
-            tracing::info!(member = %look.name(), "the upgraded copy has replaced the cluster's data");
+    pub(super) async fn settle_upgrade(&self, assignment: &Assignment) -> Result<(), StepError> {
+        if self.settle(assignment.cluster().upgrades.last).await? {
+            tracing::info!(member = %assignment.name(), "the upgraded copy has replaced the cluster's data");
         }
         Ok(())
     }
@@ -189,21 +195,26 @@ impl Member {
     }
 
     /// The earlier version goes on, and an event says why.
-    async fn give_up_upgrade(&mut self, look: &Look, why: &str) -> Result<(), StepError> {
-        let wanted = look.cluster().upgrades.present.as_ref();
+    async fn give_up_upgrade(
+        &mut self,
+        assignment: &Assignment,
+        why: &str,
+    ) -> Result<(), StepError> {
+        let wanted = assignment.cluster().upgrades.present.as_ref();
         let message = format!(
             "The DB cluster is not upgraded to version {}, and keeps version {}: {why}",
             wanted.map_or("", |wanted| wanted.major.to.as_str()),
-            look.cluster().settings.engine_version
+            assignment.cluster().settings.engine_version
         );
-        tracing::warn!(member = %look.name(), message);
+        tracing::warn!(member = %assignment.name(), message);
         let told = Some((message.as_str(), EventCategory::Failure));
-        look.change_and_tell(&self.host, told, |cluster, at| {
-            let mut record = written_by(cluster, at)?;
-            record.upgrades.present.take()?;
-            Some(record)
-        })
-        .await?;
+        assignment
+            .change_and_tell(&self.host, told, |cluster, at| {
+                let mut record = written_by(cluster, at)?;
+                record.upgrades.present.take()?;
+                Some(record)
+            })
+            .await?;
         self.upgrading = None;
         Ok(())
     }
@@ -211,10 +222,10 @@ impl Member {
     /// Statistics follow while clients work; from the start again when that is cut short.
     pub(super) async fn keep_statistics(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
     ) -> Result<(), StepError> {
-        if !look.cluster().upgrades.unfinished {
+        if !assignment.cluster().upgrades.unfinished {
             return Ok(());
         }
         let Some(analyzing) = &mut self.analyzing else {
@@ -228,12 +239,13 @@ impl Member {
         if !over? {
             return Ok(());
         }
-        look.change(&self.host, |cluster, at| {
-            let mut record = written_by(cluster, at)?;
-            record.upgrades.unfinished = false;
-            Some(record)
-        })
-        .await
+        assignment
+            .change(&self.host, |cluster, at| {
+                let mut record = written_by(cluster, at)?;
+                record.upgrades.unfinished = false;
+                Some(record)
+            })
+            .await
     }
 }
 

@@ -18,9 +18,9 @@ use crate::agent::layout::layout_of;
 use crate::mount::MountOrder;
 
 /// Time between two looks.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The same for the volumes of sleeping clusters, while the catalog does not change them.
-const ASLEEP_LOOK_EVERY: Duration = Duration::from_secs(15);
+const ASLEEP_POLL_EVERY: Duration = Duration::from_secs(15);
 
 /// The volumes as the last look saw them in the catalog.
 #[derive(Default)]
@@ -67,13 +67,14 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
         .catalog
         .view()
         .watch(&[key_of::<Volume>(""), key_of::<Cluster>("")]);
-    let (mut seen, mut all_due) = (Seen::default(), Instant::now());
+    let mut seen = Seen::default();
+    let mut all_due = Instant::now();
     loop {
         bell.mark_unchanged();
-        let look = async {
+        let assignment = async {
             let mut due = seen.stirring(host.base.catalog.view())?;
             if all_due <= Instant::now() {
-                all_due = Instant::now() + ASLEEP_LOOK_EVERY;
+                all_due = Instant::now() + ASLEEP_POLL_EVERY;
                 due.extend(seen.volumes.keys().cloned().chain(host.segments.volumes()));
             }
             for volume in &due {
@@ -82,13 +83,13 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
             }
             Ok::<_, CatalogError>(())
         };
-        if let Err(e) = look.await {
+        if let Err(e) = assignment.await {
             tracing::warn!(error = %e, "segments cannot be arranged");
             all_due = Instant::now();
         }
         tokio::select! {
             _ = bell.changed() => {}
-            () = next_tick(LOOK_EVERY) => {}
+            () = next_tick(POLL_EVERY) => {}
         }
     }
 }

@@ -11,23 +11,27 @@ use crate::controller::volume::plan_creation;
 use crate::controller::{member, modify, pause, restore, snapshot, status, upgrade, writer};
 
 /// Something to tell of a change: of the cluster, or of one of its members.
-pub(super) struct Told<'a> {
+pub(super) struct EventDraft<'a> {
     pub(super) member: Option<&'a str>,
     pub(super) message: &'a str,
     pub(super) category: EventCategory,
 }
 
-impl<'a> Told<'a> {
-    pub(super) fn cluster(message: &'a str, category: EventCategory) -> Told<'a> {
-        Told {
+impl<'a> EventDraft<'a> {
+    pub(super) fn cluster(message: &'a str, category: EventCategory) -> EventDraft<'a> {
+        EventDraft {
             member: None,
             message,
             category,
         }
     }
 
-    pub(super) fn member(member: &'a str, message: &'a str, category: EventCategory) -> Told<'a> {
-        Told {
+    pub(super) fn member(
+        member: &'a str,
+        message: &'a str,
+        category: EventCategory,
+    ) -> EventDraft<'a> {
+        EventDraft {
             member: Some(member),
             message,
             category,
@@ -62,7 +66,7 @@ pub(super) fn change(
     world: &World,
     stored: &Stored<Cluster>,
     record: &Cluster,
-    told: &[Told<'_>],
+    told: &[EventDraft<'_>],
     what: &str,
 ) -> Plan {
     Plan {
@@ -72,7 +76,7 @@ pub(super) fn change(
 }
 
 /// Adds events to a transaction. `cluster` is the identifier under which the cluster is told of.
-pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[Told<'_>]) -> Txn {
+pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[EventDraft<'_>]) -> Txn {
     told.iter().fold(txn, |txn, told| {
         let owner = &world.config.owner;
         let (id, event) = match told.member {
@@ -87,7 +91,7 @@ pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[Told<'_>]) ->
 /// that are not in the catalog.
 fn plan_removal(world: &World, stored: &Stored<Cluster>) -> Plan {
     let txn = records::removal(stored).discard::<Volume>(&stored.record.resource_id);
-    let told = Told::cluster("DB cluster deleted", EventCategory::Deletion);
+    let told = EventDraft::cluster("DB cluster deleted", EventCategory::Deletion);
     Plan {
         txn: tell(world, &stored.id, txn, &[told]),
         what: format!("cluster {}: removed", stored.id),

@@ -8,7 +8,7 @@ use quorate_rds::decide::placement::{NodeFacts, decide_placement};
 use quorate_rds::model::{Desired, EventCategory, MemberState};
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change, tell};
+use crate::controller::cluster::{EventDraft, change, tell};
 
 /// Endpoints lead away from members whose node is silent. Their agents say `Running` again when they are back.
 pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
@@ -54,7 +54,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<
         record.epoch = cluster.epoch.next();
     }
     let txn = records::change(stored, &record).discard::<MemberName>(id);
-    let told = [Told::member(
+    let told = [EventDraft::member(
         id,
         "DB instance deleted",
         EventCategory::Deletion,

@@ -2,13 +2,13 @@
 
 use quorate_base::is_within_window;
 use quorate_control::{EndpointAddress, Plan, Stored, Txn};
-use quorate_rds::catalogue::is_minor_upgrade;
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesired, MemberOrder};
 use quorate_rds::clusters::records::{move_endpoint, writer_endpoint_id};
 use quorate_rds::model::{Desired, EventCategory, Status};
+use quorate_rds::offerings::is_minor_upgrade;
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change};
+use crate::controller::cluster::{EventDraft, change};
 use crate::controller::rename::{rename_cluster, rename_member};
 
 /// The next change of a modification.
@@ -79,7 +79,7 @@ fn take_minor_version(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
             member.status = Status::Upgrading;
         }
     }
-    let told = [Told::cluster(&message, EventCategory::Maintenance)];
+    let told = [EventDraft::cluster(&message, EventCategory::Maintenance)];
     Some(change(world, stored, &record, &told, &message))
 }
 
@@ -103,7 +103,7 @@ fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let Some(txn) = world.ports.claim(plan.txn, at, &endpoint) else {
         // Another endpoint came to this address since it was asked for.
         let message = format!("The DB cluster keeps its port: {} is in use", at.port);
-        let told = [Told::cluster(&message, EventCategory::Notification)];
+        let told = [EventDraft::cluster(&message, EventCategory::Notification)];
         return Some(change(world, stored, &kept, &told, "the port is in use"));
     };
     plan.txn = others.into_iter().try_fold(txn, claim)?;
@@ -142,7 +142,7 @@ fn take_member_changes(world: &World, stored: &Stored<Cluster>) -> Option<Plan> 
     changed.order = Some(MemberOrder::Reboot);
     changed.status = Status::Modifying;
     let message = "Applying modification to the DB instance";
-    let told = [Told::member(
+    let told = [EventDraft::member(
         id,
         message,
         EventCategory::ConfigurationChange,

@@ -7,7 +7,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::model::EventCategory;
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change};
+use crate::controller::cluster::{EventDraft, change};
 use crate::controller::restore::is_read;
 use crate::decide::pause::{PauseFacts, decide_pauses};
 
@@ -26,7 +26,8 @@ fn has_loose_end(world: &World, cluster: &Cluster) -> bool {
 }
 
 pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
-    let (cluster, id) = (&stored.record, &stored.record.resource_id);
+    let cluster = &stored.record;
+    let id = &stored.record.resource_id;
     cluster.settings.scaling?;
     let report =
         |member: &ClusterMember| world.member_report(member.node.as_ref()?, &member.resource_id);
@@ -63,7 +64,7 @@ pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         cluster.members[*name].pause.is_some() && member.pause.is_none() && record.runs(member)
     });
     let told = Vec::from_iter(resumed.map(|(name, _)| {
-        Told::member(
+        EventDraft::member(
             name,
             "Successfully resumed the DB instance.",
             EventCategory::Notification,

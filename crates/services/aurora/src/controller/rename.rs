@@ -7,7 +7,7 @@ use quorate_rds::clusters::records;
 use quorate_rds::model::{EventCategory, Instance, Status};
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change, tell};
+use crate::controller::cluster::{EventDraft, change, tell};
 
 pub(super) fn rename_cluster(world: &World, stored: &Stored<Cluster>, new_id: &str) -> Plan {
     let mut record = stored.record.clone();
@@ -18,11 +18,11 @@ pub(super) fn rename_cluster(world: &World, stored: &Stored<Cluster>, new_id: &s
     }
     if world.clusters.iter().any(|cluster| cluster.id == new_id) {
         let message = format!("The DB cluster keeps its name: {new_id} is in use");
-        let told = [Told::cluster(&message, EventCategory::Notification)];
+        let told = [EventDraft::cluster(&message, EventCategory::Notification)];
         return change(world, stored, &record, &told, "not renamed");
     }
     let message = format!("Renamed DB cluster from {} to {new_id}", stored.id);
-    let told = [Told::cluster(&message, EventCategory::Notification)];
+    let told = [EventDraft::cluster(&message, EventCategory::Notification)];
     let txn = records::renaming(stored, new_id, &record);
     Plan {
         txn: tell(world, new_id, txn, &told),
@@ -46,7 +46,11 @@ pub(super) fn rename_member(
     }
     if world.is_instance_id_taken(new_id) {
         let message = format!("The DB instance keeps its name: {new_id} is in use");
-        let told = [Told::member(id, &message, EventCategory::Notification)];
+        let told = [EventDraft::member(
+            id,
+            &message,
+            EventCategory::Notification,
+        )];
         return change(world, stored, &record, &told, "not renamed");
     }
     record.rename_member(id, new_id);
@@ -54,7 +58,11 @@ pub(super) fn rename_member(
         cluster: record.resource_id.clone(),
     };
     let message = format!("Renamed instance from {id} to {new_id}");
-    let told = [Told::member(new_id, &message, EventCategory::Notification)];
+    let told = [EventDraft::member(
+        new_id,
+        &message,
+        EventCategory::Notification,
+    )];
     let txn = records::change(stored, &record)
         .discard::<MemberName>(id)
         .insert(new_id, &name)

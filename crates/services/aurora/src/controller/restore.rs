@@ -6,7 +6,7 @@ use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, EventCategory};
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change};
+use crate::controller::cluster::{EventDraft, change};
 use crate::controller::snapshot::{open_reading, readers_of};
 use crate::decide::transfer::{
     ReadingWay, TransferDecision, TransferFacts, decide_reading, decide_transfer,
@@ -57,7 +57,7 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
             record.status = ClusterStatus::IncompatibleRestore;
             record.status_detail = Some(why.clone());
             let message = format!("The DB cluster could not be restored: {why}");
-            let told = [Told::cluster(&message, EventCategory::Failure)];
+            let told = [EventDraft::cluster(&message, EventCategory::Failure)];
             Some(change(world, stored, &record, &told, &message))
         }
         TransferDecision::Begin { node, number } => {

@@ -16,8 +16,8 @@ use crate::controller::volume::plan_volume;
 use crate::controller::world::World;
 
 /// Longest time between two looks while there is something to decide about, and while there is nothing.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
-const IDLE_LOOK_EVERY: Duration = Duration::from_secs(10);
+const POLL_EVERY: Duration = Duration::from_millis(200);
+const IDLE_POLL_EVERY: Duration = Duration::from_secs(10);
 
 /// Decides about clusters, their volumes, snapshots and backups.
 pub struct AuroraController {
@@ -51,17 +51,19 @@ impl Controller for AuroraController {
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
         let is_unchanged = std::mem::replace(&mut self.seen, view.revision()) == self.seen;
         if self.all_due <= Instant::now() {
-            self.all_due = Instant::now() + IDLE_LOOK_EVERY;
+            self.all_due = Instant::now() + IDLE_POLL_EVERY;
             self.sleeping.clear();
         } else if self.idle && is_unchanged {
             return Ok(Vec::new());
         }
-        let world = &World::look(view, roster, &self.config, &self.aurora)?;
+        let world = &World::poll(view, roster, &self.config, &self.aurora)?;
         // Changes of clusters come first: a failover must not wait for another cluster's backup.
-        let (mut plans, mut later) = (Vec::new(), Vec::new());
+        let mut plans = Vec::new();
+        let mut later = Vec::new();
         let before = std::mem::take(&mut self.sleeping);
         for stored in world.clusters.iter() {
-            let (id, count) = (&stored.record.resource_id, plans.len() + later.len());
+            let id = &stored.record.resource_id;
+            let count = plans.len() + later.len();
             if before.get(id) != Some(&stored.revision) {
                 plans.extend(plan_cluster(world, stored));
                 later.extend(plan_backup(world, stored));
@@ -101,7 +103,7 @@ impl Controller for AuroraController {
         roster: Roster,
         changed: &ChangedKeys,
     ) -> Result<Vec<Plan>, CatalogError> {
-        let world = &World::look(view, roster, &self.config, &self.aurora)?;
+        let world = &World::poll(view, roster, &self.config, &self.aurora)?;
         Ok(world
             .clusters
             .among(changed)
@@ -119,9 +121,9 @@ impl Controller for AuroraController {
 
     fn rest(&self) -> Duration {
         if self.idle {
-            IDLE_LOOK_EVERY
+            IDLE_POLL_EVERY
         } else {
-            LOOK_EVERY
+            POLL_EVERY
         }
     }
 }

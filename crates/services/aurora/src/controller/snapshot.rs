@@ -109,7 +109,8 @@ fn plan_failure(
     cluster: Option<&Stored<Cluster>>,
     why: &str,
 ) -> Plan {
-    let (owner, now) = (&world.config.owner, world.now);
+    let owner = &world.config.owner;
+    let now = world.now;
     let mut next = stored.record.clone();
     next.status = SnapshotStatus::Failed;
     let mut txn = Txn::new().replace(stored, &next);

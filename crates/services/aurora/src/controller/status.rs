@@ -5,7 +5,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterStatus, STORAGE_DETAIL, few_s
 use quorate_rds::model::{EventCategory, Status};
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change};
+use crate::controller::cluster::{EventDraft, change};
 use crate::controller::writer::writer_gave_up;
 use crate::decide::lifecycle::{decide_cluster_status, decide_member_status};
 use crate::decide::quorum::unwritable_group;
@@ -28,7 +28,7 @@ fn plan_failover_end(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         "Completed failover to DB instance: {}",
         cluster.writer.as_deref().unwrap_or_default()
     );
-    let told = [Told::cluster(&message, EventCategory::Failover)];
+    let told = [EventDraft::cluster(&message, EventCategory::Failover)];
     Some(change(world, stored, &record, &told, "failover completed"))
 }
 
@@ -47,10 +47,10 @@ fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
         record.serving = None;
         record.failover = None;
     }
-    let told: Vec<Told<'_>> = next
+    let told: Vec<EventDraft<'_>> = next
         .message
         .iter()
-        .map(|message| Told::cluster(message, next.category))
+        .map(|message| EventDraft::cluster(message, next.category))
         .collect();
     let what = format!("status {}", next.to);
     Some(change(world, stored, &record, &told, &what))
@@ -120,10 +120,10 @@ pub(super) fn plan_member_status(world: &World, stored: &Stored<Cluster>) -> Opt
     if next.to == Status::Available && cluster.detail_of(id).is_some() {
         record.status_detail = None;
     }
-    let told: Vec<Told<'_>> = next
+    let told: Vec<EventDraft<'_>> = next
         .message
         .iter()
-        .map(|message| Told::member(id, message, next.category))
+        .map(|message| EventDraft::member(id, message, next.category))
         .collect();
     let what = format!("{id} {}", next.to);
     Some(change(world, stored, &record, &told, &what))

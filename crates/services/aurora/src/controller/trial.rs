@@ -5,7 +5,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterStatus, Cluste
 
 use crate::controller::World;
 use crate::controller::backup::{bases, is_wanted};
-use crate::controller::cluster::{Told, tell};
+use crate::controller::cluster::{EventDraft, tell};
 use crate::controller::snapshot::readers_of;
 use crate::decide::transfer::{ReadingWay, decide_reading};
 use crate::decide::trial::{TrialDecision, TrialFacts, TrialOutcome, apply_outcome, decide_trial};
@@ -42,7 +42,7 @@ pub(super) fn plan_trial(
             let trial = backup.record.trials.running.as_ref()?;
             let outcome = TrialOutcome::Abandoned(why);
             let end = apply_outcome(&backup.record, trial, &outcome, world.now)?;
-            let told = Told::cluster(&end.message, end.category);
+            let told = EventDraft::cluster(&end.message, end.category);
             txn = tell(world, &stored.id, txn, &[told]);
             (end.backup, end.message)
         }

@@ -8,7 +8,7 @@ use quorate_rds::model::{Desired, EventCategory, Status, UpgradeStage};
 
 use crate::controller::World;
 use crate::controller::backup::base;
-use crate::controller::cluster::{Told, change};
+use crate::controller::cluster::{EventDraft, change};
 use crate::controller::restore::is_read;
 
 /// What is due to an upgrade. The writer's agent does the rest.
@@ -49,7 +49,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
                 "The DB cluster is not upgraded to version {}: the snapshot before the upgrade could not be taken",
                 upgrade.major.to
             );
-            let told = [Told::cluster(&message, EventCategory::Failure)];
+            let told = [EventDraft::cluster(&message, EventCategory::Failure)];
             Some(change(world, stored, &record, &told, "not upgraded"))
         }
     }

@@ -14,7 +14,7 @@ use quorate_rds::controller::{UpkeepError, remove_old_log};
 use quorate_rds::events::{ResourceOwner, snapshot_event};
 use quorate_rds::model::{EventCategory, SnapshotStatus};
 
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_secs(5);
 
 /// Removes snapshots that are to go, whenever this node's voter leads the catalog; until the future is dropped.
 pub async fn run_snapshot_upkeep(
@@ -28,7 +28,7 @@ pub async fn run_snapshot_upkeep(
         .watch(&[key_of::<ClusterSnapshot>(""), key_of::<ClusterBackup>("")]);
     loop {
         bell.mark_unchanged();
-        let all_done = match look(&replica, archive.as_ref(), &owner).await {
+        let all_done = match poll(&replica, archive.as_ref(), &owner).await {
             Ok(all_done) => all_done,
             Err(e) => {
                 tracing::debug!(error = %e, "the maintenance of cluster snapshots failed");
@@ -37,13 +37,13 @@ pub async fn run_snapshot_upkeep(
         };
         tokio::select! {
             _ = bell.changed(), if all_done => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }
 }
 
 /// Whether nothing is left to do.
-async fn look(
+async fn poll(
     replica: &Arc<Replica>,
     archive: Option<&Archive>,
     owner: &ResourceOwner,

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::NodeId;
 use quorate_control::{Plan, Stored, Txn};
-use quorate_rds::catalogue::{Program, version_notice};
 use quorate_rds::clusters::model::{Cluster, Group, SegmentPlace, Volume, VolumeReport};
 use quorate_rds::model::{Desired, EventCategory};
+use quorate_rds::offerings::{Program, version_notice};
 use quorate_volume::FORMAT_2;
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, MembershipEpoch, VolumeEpoch};
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, tell};
+use crate::controller::cluster::{EventDraft, tell};
 use crate::decide::repair::{RepairDecision, RepairFacts, apply_repair, decide_repair};
 use crate::decide::segments::{SegmentNode, decide_group};
 
@@ -39,15 +39,15 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
         .require(stored);
     let notice = version_notice(
         &cluster.settings.engine_version,
-        cluster.settings.version_told(),
+        cluster.settings.reported_version(),
     );
     let notices = [
         notice.as_deref(),
         world.without_aurora_tables(&cluster.settings.engine_version),
     ];
     let told = notices.into_iter().flatten();
-    let told: Vec<Told<'_>> = told
-        .map(|notice| Told::cluster(notice, EventCategory::Notification))
+    let told: Vec<EventDraft<'_>> = told
+        .map(|notice| EventDraft::cluster(notice, EventCategory::Notification))
         .collect();
     Some(Plan {
         txn: tell(world, &stored.id, txn, &told),
@@ -123,7 +123,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
                     world,
                     &cluster.id,
                     plan.txn,
-                    &[Told::cluster(&message, EventCategory::Recovery)],
+                    &[EventDraft::cluster(&message, EventCategory::Recovery)],
                 );
             }
             return Some(plan);

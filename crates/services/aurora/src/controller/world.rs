@@ -39,14 +39,14 @@ impl Deref for World {
 }
 
 impl World {
-    pub(crate) fn look(
+    pub(crate) fn poll(
         view: &View,
         roster: Roster,
         config: &ControllerConfig,
         aurora: &AuroraConfig,
     ) -> Result<World, CatalogError> {
         Ok(World {
-            databases: Databases::look(view, roster, config)?,
+            databases: Databases::poll(view, roster, config)?,
             aurora: aurora.clone(),
             volume_format: common_format(view)?,
             segment_nodes: OnceLock::new(),

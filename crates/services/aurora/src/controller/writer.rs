@@ -8,7 +8,7 @@ use quorate_rds::model::{EventCategory, MemberState};
 use quorate_rds::proxies::{Clearance, Interruption};
 
 use crate::controller::World;
-use crate::controller::cluster::{Told, change};
+use crate::controller::cluster::{EventDraft, change};
 use crate::controller::member::{elsewhere, place};
 use crate::controller::status::is_writable;
 use crate::decide::writer::{WriterDecision, WriterFacts, decide_writer};
@@ -71,7 +71,7 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
             let mut record = cluster.clone();
             record.order = None;
             let message = "Cluster failover failed. Check the health of your cluster instances and try again.";
-            let told = [Told::cluster(message, EventCategory::Failover)];
+            let told = [EventDraft::cluster(message, EventCategory::Failover)];
             Some(change(world, stored, &record, &told, "no failover"))
         }
     }
@@ -160,7 +160,7 @@ fn told(
     to: &str,
     reason: &str,
 ) -> Plan {
-    let told = [Told::cluster(message, EventCategory::Failover)];
+    let told = [EventDraft::cluster(message, EventCategory::Failover)];
     let what = format!("{to} writes at epoch {}: {reason}", record.epoch);
     change(world, stored, record, &told, &what)
 }

@@ -54,14 +54,12 @@ mod tests {
 
     #[test]
     fn a_limited_engine_reaches_its_need_in_seconds_and_comes_back() {
-        let (scaling, mut demand) = (
-            Scaling {
-                min: Capacity(0),
-                max: Capacity(128),
-                pause_after_s: 300,
-            },
-            Demand::default(),
-        );
+        let scaling = Scaling {
+            min: Capacity(0),
+            max: Capacity(128),
+            pause_after_s: 300,
+        };
+        let mut demand = Demand::default();
         let mut after = |seconds: usize, cpus: f64, memory_bytes: f64| {
             for _ in 0..seconds {
                 let granted = demand.wanted(scaling);

@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn a_busy_writer_is_left_alone_only_while_a_running_reader_can_take_over() {
-        let (before, now) = (megabytes(50), megabytes(52));
+        let before = megabytes(50);
+        let now = megabytes(52);
         assert!(!is_checkpoint_due(before, now, true));
         assert!(is_checkpoint_due(before, now, false));
         assert!(is_checkpoint_due(

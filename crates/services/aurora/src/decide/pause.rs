@@ -45,7 +45,8 @@ pub fn decide_pauses(facts: &PauseFacts<'_>) -> Option<Cluster> {
 }
 
 fn is_needed(facts: &PauseFacts<'_>, name: &str) -> bool {
-    let (cluster, member) = (facts.cluster, &facts.cluster.members[name]);
+    let cluster = facts.cluster;
+    let member = &facts.cluster.members[name];
     !cluster.scaling_of(member).is_some_and(Scaling::pauses)
         || !matches!(
             cluster.status,

@@ -39,7 +39,7 @@ pub struct DrainFacts {
     /// Whether it has stopped following a running writer.
     pub is_stale: bool,
     /// Whether its overlay may grow further.
-    pub has_disk_room: bool,
+    pub has_disk_space: bool,
 }
 
 /// The next step with such an engine.
@@ -58,7 +58,7 @@ pub enum Drain {
 pub fn decide_drain(facts: DrainFacts) -> Drain {
     if facts.elapsed < DRAIN_MIN {
         Drain::Wait
-    } else if !facts.has_clients || facts.is_stale || !facts.has_disk_room {
+    } else if !facts.has_clients || facts.is_stale || !facts.has_disk_space {
         Drain::End
     } else if facts.elapsed > facts.drain_time {
         Drain::CloseIdle
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn sessions_are_cut_only_on_stale_data_or_a_full_disk() {
-        for (elapsed_s, has_clients, is_stale, has_disk_room, expected) in [
+        for (elapsed_s, has_clients, is_stale, has_disk_space, expected) in [
             (1, false, false, true, Drain::Wait),
             (9, false, false, true, Drain::End),
             (9, true, false, true, Drain::Wait),
@@ -106,7 +106,7 @@ mod tests {
                 drain_time: Duration::from_secs(60),
                 has_clients,
                 is_stale,
-                has_disk_room,
+                has_disk_space,
             };
             assert_eq!(decide_drain(facts), expected, "{facts:?}");
         }

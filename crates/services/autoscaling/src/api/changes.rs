@@ -59,11 +59,9 @@ fn check_steps(policy: &Steps) -> Result<(), Refusal> {
 
 impl Request<'_> {
     pub(super) async fn register(&self) -> Result<Value, Refusal> {
-        let (of, min, max) = (
-            self.scalable()?,
-            self.input.min_capacity.parse()?,
-            self.input.max_capacity.parse()?,
-        );
+        let of = self.scalable()?;
+        let min = self.input.min_capacity.parse()?;
+        let max = self.input.max_capacity.parse()?;
         let all = self.region.catalog.list::<Target>().await?;
         let stored = all.iter().find(|stored| stored.id == of.id());
         let mut target = match (stored, min, max) {
@@ -108,8 +106,10 @@ impl Request<'_> {
     }
 
     pub(super) async fn put_policy(&self) -> Result<Value, Refusal> {
-        let (name, stored) = (self.name(&self.input.policy_name)?, self.target().await?);
-        let (mut target, rule) = (stored.record.clone(), self.rule(&stored.record).await?);
+        let name = self.name(&self.input.policy_name)?;
+        let stored = self.target().await?;
+        let mut target = stored.record.clone();
+        let rule = self.rule(&stored.record).await?;
         let created_at = target
             .policies
             .remove(&name)
@@ -170,7 +170,8 @@ impl Request<'_> {
     }
 
     pub(super) async fn delete_policy(&self) -> Result<Value, Refusal> {
-        let (name, stored) = (self.name(&self.input.policy_name)?, self.target().await?);
+        let name = self.name(&self.input.policy_name)?;
+        let stored = self.target().await?;
         let mut target = stored.record.clone();
         target.policies.remove(&name).ok_or_else(|| {
             Refusal::coded(
@@ -183,11 +184,9 @@ impl Request<'_> {
 
     /// As at AWS, an update keeps what it does not name, but for the start and the end.
     pub(super) async fn put_schedule(&self) -> Result<Value, Refusal> {
-        let (name, stored, now) = (
-            self.name(&self.input.scheduled_action_name)?,
-            self.target().await?,
-            UnixMillis::now(),
-        );
+        let name = self.name(&self.input.scheduled_action_name)?;
+        let stored = self.target().await?;
+        let now = UnixMillis::now();
         let mut target = stored.record.clone();
         let old = target.schedules.remove(&name).unwrap_or(Schedule {
             created_at: now,
@@ -224,10 +223,8 @@ impl Request<'_> {
     }
 
     pub(super) async fn delete_schedule(&self) -> Result<Value, Refusal> {
-        let (name, stored) = (
-            self.name(&self.input.scheduled_action_name)?,
-            self.target().await?,
-        );
+        let name = self.name(&self.input.scheduled_action_name)?;
+        let stored = self.target().await?;
         let mut target = stored.record.clone();
         target.schedules.remove(&name).ok_or_else(|| {
             Refusal::coded(

@@ -3,9 +3,9 @@
 mod changes;
 mod describe;
 mod model;
+mod permissions;
 mod replicas;
 mod request;
-mod rights;
 mod service;
 
 pub use replicas::WithReplicaScaling;

@@ -187,7 +187,8 @@ async fn update(
             .await?;
         return Ok(());
     }
-    let (policy, metric) = (&wanted["ScalingPolicyUpdate"], of.kind.predefined()[0].0);
+    let policy = &wanted["ScalingPolicyUpdate"];
+    let metric = of.kind.predefined()[0].0;
     let mut tracking = policy[TRACKING].as_object().cloned().unwrap_or_default();
     tracking.insert(
         "PredefinedMetricSpecification".into(),

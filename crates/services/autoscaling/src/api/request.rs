@@ -52,10 +52,8 @@ impl Request<'_> {
     }
 
     pub(super) async fn tagged(&self) -> Result<Stored<Target>, Refusal> {
-        let (arn, all) = (
-            self.input.resource_arn.required()?,
-            self.region.catalog.list::<Target>().await?,
-        );
+        let arn = self.input.resource_arn.required()?;
+        let all = self.region.catalog.list::<Target>().await?;
         let found = all
             .into_iter()
             .find(|stored| self.region.target_arn(&stored.record) == *arn);

@@ -14,16 +14,18 @@ use crate::alarms::record::{Alarm, AlarmState};
 use crate::alarms::rule::Rule;
 use crate::region::WatchRegion;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// A state that a user has set lasts at least so long, so that experiments and scaling policies see it.
 const SET_FOR_MS: u64 = 10_000;
 
 /// Evaluates until the future is dropped.
 pub(crate) async fn evaluate(region: Arc<WatchRegion>) {
-    let (view, mut seen) = (region.catalog.view(), None);
-    let (mut alarms, mut due_s) = (Vec::new(), BTreeMap::new());
+    let view = region.catalog.view();
+    let mut seen = None;
+    let mut alarms = Vec::new();
+    let mut due_s = BTreeMap::new();
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
         if seen.replace(view.revision()) != seen {
             match view.list::<Alarm>() {
                 Ok(listed) => alarms = listed,
@@ -34,10 +36,8 @@ pub(crate) async fn evaluate(region: Arc<WatchRegion>) {
         }
         let before = std::mem::take(&mut due_s);
         for stored in &alarms {
-            let (key, now_s) = (
-                (stored.id.clone(), stored.record.configured_at),
-                UnixMillis::now().seconds() - region.history.delay_s(),
-            );
+            let key = (stored.id.clone(), stored.record.configured_at);
+            let now_s = UnixMillis::now().seconds() - region.history.delay_s();
             let next_s = match before.get(&key) {
                 Some(&next_s) if next_s > now_s => next_s,
                 _ => evaluate_one(&region, stored, now_s).await.unwrap_or_else(|error| {

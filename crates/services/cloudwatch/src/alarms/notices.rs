@@ -17,7 +17,7 @@ use quorate_control::{CatalogError, Contested, Record, Stored, Txn, retry};
 use crate::alarms::record::{Alarm, AlarmHistory, AlarmState};
 use crate::region::WatchRegion;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// It doubles with each attempt, so the last one comes after six minutes.
 const FIRST_PAUSE_MS: u64 = 6_000;
@@ -46,7 +46,9 @@ pub(crate) async fn change_state(
     reason: &str,
     is_measured: bool,
 ) -> Result<(), Refusal> {
-    let (old, now, view) = (&stored.record, UnixMillis::now(), region.catalog.view());
+    let old = &stored.record;
+    let now = UnixMillis::now();
+    let view = region.catalog.view();
     let new = Alarm {
         state,
         reason: reason.to_owned(),
@@ -63,9 +65,9 @@ pub(crate) async fn change_state(
         );
         let data = json!({"version": "1.0", "oldState": {"stateValue": old.state}, "newState": {"stateValue": state, "stateReason": reason}});
         txn = AlarmHistory::add(view, &stored.id, "StateUpdate", summary, &data)?;
-        let has_room = view.list::<Notice>()?.len() < WAITING_MAX;
+        let has_space = view.list::<Notice>()?.len() < WAITING_MAX;
         for action in actions(&new) {
-            if !has_room {
+            if !has_space {
                 tracing::warn!(
                     alarm = stored.id,
                     action,
@@ -187,7 +189,7 @@ pub fn subject_of(message: &str) -> Option<String> {
 /// Delivers notices until the future is dropped.
 pub(crate) async fn deliver(region: Arc<WatchRegion>) {
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
         if let Err(error) = deliver_due(&region).await
             && !error.is_conflict()
         {
@@ -212,7 +214,8 @@ async fn deliver_due(region: &WatchRegion) -> Result<(), CatalogError> {
 }
 
 async fn attempt(region: &WatchRegion, stored: Stored<Notice>) -> Result<(), CatalogError> {
-    let (catalog, mut notice) = (&region.catalog, stored.record.clone());
+    let catalog = &region.catalog;
+    let mut notice = stored.record.clone();
     notice.due_at =
         UnixMillis(UnixMillis::now().0 + (FIRST_PAUSE_MS << notice.attempts.min(ATTEMPTS_MAX)));
     notice.attempts += 1;

@@ -105,10 +105,8 @@ impl Rule {
 
     /// The state that these periods call for, newest first; none if it stays.
     pub(super) fn decide(&self, periods: &[Option<f64>]) -> Option<(AlarmState, String)> {
-        let (wanted, needed) = (
-            usize::from(self.evaluation_periods),
-            usize::from(self.needed()),
-        );
+        let wanted = usize::from(self.evaluation_periods);
+        let needed = usize::from(self.needed());
         let usual = if self.namespace.as_deref() == Some("AWS/DynamoDB") {
             "ignore"
         } else {

@@ -29,7 +29,8 @@ impl Request<'_> {
         require((1..=NAME_CHARS_MAX).contains(&name.chars().count()), || {
             format!("An AlarmName has 1 to {NAME_CHARS_MAX} characters.")
         })?;
-        let (settings, now) = (self.settings()?, UnixMillis::now());
+        let settings = self.settings()?;
+        let now = UnixMillis::now();
         let reason = match Rule::of(&settings) {
             Ok(_) => UNCHECKED.to_owned(),
             Err(why) => format!(

@@ -2,14 +2,14 @@
 
 mod alarms;
 mod model;
+mod permissions;
 mod protocol;
 mod put;
 mod reads;
 mod request;
-mod rights;
 mod rule_report;
 mod service;
 mod side;
 
-pub use rights::complete;
+pub use permissions::complete;
 pub use service::CloudWatchService;

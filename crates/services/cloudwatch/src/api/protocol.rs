@@ -30,7 +30,8 @@ fn typed(name: &str, text: &str) -> Option<Value> {
     let mut fields = name
         .rsplit('.')
         .filter(|part| part.starts_with(|c: char| c.is_ascii_uppercase()));
-    let (field, parent) = (fields.next(), fields.next());
+    let field = fields.next();
+    let parent = fields.next();
     let is_among = |names: &str| names.split(' ').any(|name| Some(name) == field);
     if is_among(LISTS) && text.is_empty() {
         Some(json!([]))

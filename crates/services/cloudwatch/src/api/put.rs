@@ -96,10 +96,8 @@ impl Request<'_> {
             let unit = unit.ok_or_else(|| {
                 invalid_value(format!("The parameter Unit must be one of: {UNITS}."))
             })?;
-            let (at_s, summary) = (
-                datum.period(self.region.history.recorder.minute_s())?,
-                datum.summary()?,
-            );
+            let at_s = datum.period(self.region.history.recorder.minute_s())?;
+            let summary = datum.summary()?;
             samples.extend(
                 (summary.count > 0.0).then(|| (datum.metric.metric(), unit, at_s, summary)),
             );

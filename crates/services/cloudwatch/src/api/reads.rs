@@ -62,11 +62,10 @@ impl Request<'_> {
 
     pub(super) async fn get_statistics(&self) -> Result<Value, Refusal> {
         self.input.namespace.required()?;
-        let (label, metric) = (self.input.metric_name.required()?, self.metric()?.metric());
-        let (period_s, unit) = (
-            check_period(self.input.period.parse_required()?)?,
-            self.input.unit.cloned(),
-        );
+        let label = self.input.metric_name.required()?;
+        let metric = self.metric()?.metric();
+        let period_s = check_period(self.input.period.parse_required()?)?;
+        let unit = self.input.unit.cloned();
         let span_s = self.span_s(period_s)?;
         let count = (span_s.end - *self.input.start_time.required()? as u64) / period_s;
         if count > STATISTICS_MAX {
@@ -119,7 +118,8 @@ impl Request<'_> {
         for stat in queries.iter().flat_map(|query| &query.metric_stat) {
             check_period(stat.period)?;
         }
-        let (plan, offset) = (Plan::new(queries)?, self.offset()?);
+        let plan = Plan::new(queries)?;
+        let offset = self.offset()?;
         let size = self
             .input
             .max_datapoints
@@ -142,7 +142,8 @@ impl Request<'_> {
 
 /// Points are counted through all lines.
 fn page(lines: Vec<(&str, Line)>, wanted: Range<usize>, is_ascending: bool) -> Value {
-    let (mut results, mut counted) = (Vec::new(), 0);
+    let mut results = Vec::new();
+    let mut counted = 0;
     for (id, line) in lines {
         let mut points = Vec::from_iter(
             line.points

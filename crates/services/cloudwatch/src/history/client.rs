@@ -16,11 +16,11 @@ use quorate_metrics::{Batch, Metric, Recorder, Summary};
 use quorate_region::NodeInfo;
 use quorate_region::transport::Caller;
 
-use crate::history::keeper::{CALL_TIMEOUT, NEWEST, READ, WRITE};
+use crate::history::replica::{CALL_TIMEOUT, NEWEST, READ, WRITE};
 use crate::refusal::invalid_combination;
 
 /// The history of one region.
-pub struct History {
+pub struct MetricHistory {
     /// Its samples are sent by [`History::send_samples`].
     pub recorder: Recorder,
     /// Users' samples. The lock makes each answer of the voters one caller's.
@@ -29,11 +29,15 @@ pub struct History {
     caller: Arc<Caller>,
 }
 
-impl History {
+impl MetricHistory {
     /// The history on these voters.
     #[must_use]
-    pub fn new(recorder: Recorder, voters: Vec<NodeInfo>, caller: Arc<Caller>) -> Arc<History> {
-        Arc::new(History {
+    pub fn new(
+        recorder: Recorder,
+        voters: Vec<NodeInfo>,
+        caller: Arc<Caller>,
+    ) -> Arc<MetricHistory> {
+        Arc::new(MetricHistory {
             recorder,
             users: Mutex::default(),
             voters,
@@ -135,14 +139,16 @@ impl History {
     {
         let mut calls = JoinSet::new();
         for voter in self.voters.iter().cloned() {
-            let (caller, question) = (self.caller.clone(), question.clone());
+            let caller = self.caller.clone();
+            let question = question.clone();
             calls.spawn(async move {
                 caller
                     .call(&voter.id, voter.address, method, &*question, CALL_TIMEOUT)
                     .await
             });
         }
-        let (mut answers, mut why) = (Vec::new(), String::new());
+        let mut answers = Vec::new();
+        let mut why = String::new();
         while let Some(answer) = calls.join_next().await {
             match answer {
                 Ok(Ok(answer)) => answers.push(answer),

@@ -142,7 +142,8 @@ impl HourFile {
 
     /// Merges the appended frames and those of the wanted kinds. Also says whether one was damaged, and left out.
     pub(super) fn read(&self, is_wanted: impl Fn(u8) -> bool) -> io::Result<(Batch, bool)> {
-        let (mut all, mut is_damaged) = (Batch::default(), false);
+        let mut all = Batch::default();
+        let mut is_damaged = false;
         for frame in self
             .frames
             .iter()

@@ -2,9 +2,9 @@
 
 mod client;
 mod hour;
-mod keeper;
+mod replica;
 mod store;
 
-pub use client::History;
-pub use keeper::Keeper;
+pub use client::MetricHistory;
+pub use replica::MetricReplica;
 pub(crate) use store::KEPT_S;

@@ -100,9 +100,9 @@ impl Store {
             for (hour, mut batch) in hours {
                 let file = HourFile::open_or_create(self.path(hour))?;
                 batch.0.retain(|metric, _| {
-                    let has_room = file.bytes() < HOUR_BYTES_MAX
+                    let has_space = file.bytes() < HOUR_BYTES_MAX
                         && (newest.0.len() < SERIES_MAX || newest.0.contains_key(metric));
-                    let is_taken = has_room || metric.of.namespace.starts_with("AWS/");
+                    let is_taken = has_space || metric.of.namespace.starts_with("AWS/");
                     refused.extend((!is_taken).then(|| metric.clone()));
                     is_taken
                 });
@@ -120,7 +120,8 @@ impl Store {
         span_s: &Range<u64>,
     ) -> io::Result<Option<Batch>> {
         let buckets: BTreeSet<u8> = metrics.iter().map(bucket_of).collect();
-        let (mut all, mut points) = (Batch::default(), 0);
+        let mut all = Batch::default();
+        let mut points = 0;
         let wanted = span_s.start / HOUR_S..=span_s.end / HOUR_S;
         for hour in self
             .hours()?
@@ -184,7 +185,8 @@ impl Store {
     /// Compacts past hours, and removes those that are too old or too many. Returns the first hour that is worth keeping.
     pub(super) fn tidy(&self, now_s: u64) -> io::Result<u64> {
         self.with_newest(|newest| {
-            let (mut first, mut bytes) = (now_s.saturating_sub(KEPT_S) / HOUR_S, 0);
+            let mut first = now_s.saturating_sub(KEPT_S) / HOUR_S;
+            let mut bytes = 0;
             for hour in self.hours()?.into_iter().rev() {
                 if hour < first {
                     fs::remove_file(self.path(hour))?;
@@ -281,7 +283,8 @@ mod tests {
     #[test]
     fn a_full_history_refuses_only_new_metrics() {
         let folder = tempfile::tempdir().unwrap();
-        let (store, mut many) = (Store::new(folder.path().into()), Batch::default());
+        let store = Store::new(folder.path().into());
+        let mut many = Batch::default();
         (0..SERIES_MAX).for_each(|name| many.merge(point(name, 1)));
         assert!(store.write(many).unwrap().is_empty());
         assert!(store.write(point(7, 2)).unwrap().is_empty());

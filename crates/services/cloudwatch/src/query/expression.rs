@@ -92,7 +92,8 @@ impl Parser<'_> {
             }
             return self.operand().inspect(|_| self.depth -= 1);
         };
-        let (first, mut rest) = (self.chain(level + 1)?, Vec::new());
+        let first = self.chain(level + 1)?;
+        let mut rest = Vec::new();
         while let Some(operator) = operators.iter().find(|operator| self.eat(operator)) {
             rest.push((*operator, self.chain(level + 1)?));
         }

@@ -168,10 +168,8 @@ pub(super) fn operate(operator: &str, left: &Value, right: &Value) -> Option<Val
             .flat_map(|line| line.points.keys().copied())
             .collect();
         line.with(times.into_iter().map(|at| {
-            let (a, b) = (
-                line.points.get(&at).copied().unwrap_or(0.0),
-                one.at(at).unwrap_or(0.0),
-            );
+            let a = line.points.get(&at).copied().unwrap_or(0.0);
+            let b = one.at(at).unwrap_or(0.0);
             (
                 at,
                 if is_swapped {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use quorate_metrics::{Metric, Series, Summary};
 use quorate_wire::frame::{Refusal, require};
 
-use crate::history::History;
+use crate::history::MetricHistory;
 use crate::query::expression::Expression;
 use crate::query::label::labelled;
 use crate::query::math::{self, Line, Value};
@@ -97,7 +97,9 @@ impl Plan {
         require((1..=QUERIES_MAX).contains(&queries.len()), || {
             format!("The collection MetricDataQueries must have 1 to {QUERIES_MAX} members.")
         })?;
-        let (mut ids, mut sources, mut waiting) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
+        let mut ids = BTreeSet::new();
+        let mut sources = BTreeMap::new();
+        let mut waiting = Vec::new();
         for query in &queries {
             let id = &query.id;
             let is_name = id.starts_with(|c: char| c.is_ascii_lowercase())
@@ -119,10 +121,8 @@ impl Plan {
             )?;
             match (&query.metric_stat, &query.expression) {
                 (Some(stat), None) => {
-                    let (metrics, statistic) = (
-                        Metrics::Named(stat.metric.metric()),
-                        Statistic::parse(&stat.stat)?,
-                    );
+                    let metrics = Metrics::Named(stat.metric.metric());
+                    let statistic = Statistic::parse(&stat.stat)?;
                     sources.insert(
                         id.clone(),
                         Source {
@@ -175,7 +175,7 @@ impl Plan {
     /// The lines of the queries that return data, each with its query's id.
     pub(crate) async fn run(
         &self,
-        history: &History,
+        history: &MetricHistory,
         span_s: Range<u64>,
     ) -> Result<Vec<(&str, Line)>, Refusal> {
         let mut known = Vec::new();

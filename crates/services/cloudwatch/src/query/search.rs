@@ -84,7 +84,8 @@ impl Search {
 
 /// The terms up to a closing bracket.
 fn group(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Option<Search> {
-    let (mut any, mut all) = (Vec::new(), Vec::new());
+    let mut any = Vec::new();
+    let mut all = Vec::new();
     loop {
         if !matches!(*tokens.front()?, "OR" | ")") {
             all.push(term(tokens, property, depth + 1)?);

@@ -62,7 +62,8 @@ pub(super) fn column(column: &mysql_async::Column) -> Column {
         _ => ("TEXT", Jdbc::VarChar),
     };
     let is_unsigned = name.ends_with("INT") && column.flags().contains(ColumnFlags::UNSIGNED_FLAG);
-    let (own, label) = (column.org_name_str(), column.name_str());
+    let own = column.org_name_str();
+    let label = column.name_str();
     Column {
         name: if own.is_empty() {
             label.to_string()

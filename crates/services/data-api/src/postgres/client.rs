@@ -63,7 +63,8 @@ async fn dial(
 }
 
 pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> {
-    let (mut config, meter) = (Config::new(), Meter::default());
+    let mut config = Config::new();
+    let meter = Meter::default();
     config
         .user(&login.user)
         .password(&login.password)

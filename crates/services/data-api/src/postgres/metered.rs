@@ -33,14 +33,14 @@ impl AsyncRead for Metered {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let (Metered(socket, meter), room) = (self.get_mut(), buffer.remaining());
+        let (Metered(socket, meter), space) = (self.get_mut(), buffer.remaining());
         if meter.is_exceeded() {
             return Poll::Ready(Err(io::Error::other("the result is too large")));
         }
         let polled = Pin::new(socket).poll_read(context, buffer);
         meter
             .0
-            .fetch_add(room - buffer.remaining(), Ordering::Relaxed);
+            .fetch_add(space - buffer.remaining(), Ordering::Relaxed);
         polled
     }
 }

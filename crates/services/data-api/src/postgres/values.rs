@@ -63,7 +63,8 @@ impl ToSql for Given {
 }
 
 pub(super) fn column(column: &tokio_postgres::Column) -> Result<Column, Refusal> {
-    let (name, of) = (column.name(), column.type_());
+    let name = column.name();
+    let of = column.type_();
     Ok(Column {
         name: name.to_owned(),
         label: name.to_owned(),
@@ -145,7 +146,8 @@ fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
                 .join("-")
         }
         "inet" | "cidr" => {
-            let (address, bits) = (IpAddr::from_sql(&Type::INET, raw)?, raw[1]);
+            let address = IpAddr::from_sql(&Type::INET, raw)?;
+            let bits = raw[1];
             let is_host = of == "inet" && bits == if address.is_ipv4() { 32 } else { 128 };
             if is_host {
                 address.to_string()
@@ -219,7 +221,8 @@ fn moment(micros: i64, format: &str) -> Coded<String> {
 
 /// Groups of four digits. `weight` is the position of the last group before the point.
 fn numeric(mut raw: &[u8]) -> Coded<String> {
-    let (_count, weight) = (raw.try_get_u16()?, i32::from(raw.try_get_i16()?));
+    let _count = raw.try_get_u16()?;
+    let weight = i32::from(raw.try_get_i16()?);
     let sign = match raw.try_get_u16()? {
         0 => "",
         0x4000 => "-",

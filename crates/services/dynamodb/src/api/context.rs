@@ -68,7 +68,8 @@ impl Context<'_> {
 
     /// The refusal of what belongs to another account.
     pub(crate) fn access_denied(&self, arn: &str) -> ApiError {
-        let (account, operation) = (self.account, self.operation);
+        let account = self.account;
+        let operation = self.operation;
         ApiError::access_denied(format!(
             "User: arn:aws:iam::{account}:root is not authorized to perform: dynamodb:{operation} on resource: {arn}"
         ))

@@ -112,7 +112,8 @@ impl PartitionFigures {
         for index in global.chain([IndexNumber::TABLE]) {
             for partition in route.all(index) {
                 current.push(partition.number);
-                let (calls, number) = (self.calls.clone(), partition.number);
+                let calls = self.calls.clone();
+                let number = partition.number;
                 under_way.spawn(async move {
                     let to = Destination::Partition(number);
                     (number, index, calls.repeat(&to, Op::Measure).await)

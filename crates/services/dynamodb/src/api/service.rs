@@ -23,7 +23,7 @@ use crate::api::error::ApiError;
 use crate::api::model::Op;
 use crate::api::namespace::{Namespace, table_prefix};
 use crate::api::region::DynamoDbRegion;
-use crate::api::{rights, streams};
+use crate::api::{permissions, streams};
 use crate::model::TableNumber;
 
 /// What the names of the operations of DynamoDB Streams begin with.
@@ -84,11 +84,9 @@ impl DynamoDbService {
 
     fn needs_of(&self, call: &Call, depth: Depth) -> Result<Vec<Need>, ApiError> {
         let first_table = OnceLock::new();
-        let (context, body) = (
-            self.context(call, &first_table)?,
-            unpack(&call.headers, &call.body)?,
-        );
-        rights::needs(&context, &body, depth)
+        let context = self.context(call, &first_table)?;
+        let body = unpack(&call.headers, &call.body)?;
+        permissions::needs(&context, &body, depth)
     }
 
     fn serve(&self, call: Call, scope: Option<Scope>) -> Answer<'_> {

@@ -14,7 +14,7 @@ use quorate_dynamo_store::{Change, Extent, PartitionId, Sequence};
 
 use crate::backups::error::JobError;
 use crate::backups::file::{FileReader, FileWriter};
-use crate::backups::records::{close, fix_moment, is_read};
+use crate::backups::records::{close, fix_point, is_read};
 use crate::backups::site::Site;
 use crate::messages::{Answer, ChangeOp, Op};
 use crate::model::{
@@ -59,7 +59,7 @@ impl Archiver<'_> {
     }
 
     async fn go_on(&mut self) -> Result<(), JobError> {
-        self.settle_moment().await?;
+        self.settle_point().await?;
         let base = if self.needs_base() {
             Some(self.copy_items().await?)
         } else {
@@ -72,7 +72,8 @@ impl Archiver<'_> {
             ..base
         }));
         self.note(&chain).await?;
-        let (tap, moment) = (self.backup().tap, self.backup().moment);
+        let tap = self.backup().tap;
+        let moment = self.backup().moment;
         for extent in extents
             .iter()
             .filter(|extent| extent.log.kept(tap) != Some(extent.log.next))
@@ -89,7 +90,7 @@ impl Archiver<'_> {
     }
 
     /// Makes a continuous backup that of a deleted table when that is due, and sees that the backup has its moment.
-    async fn settle_moment(&mut self) -> Result<(), JobError> {
+    async fn settle_point(&mut self) -> Result<(), JobError> {
         let catalog = &self.site.catalog;
         let table = catalog
             .view()
@@ -108,7 +109,7 @@ impl Archiver<'_> {
             self.replace(last).await?;
         }
         if self.backup().moment.is_none() {
-            fix_moment(catalog, &self.site.calls, self.backup()).await?;
+            fix_point(catalog, &self.site.calls, self.backup()).await?;
         }
         Ok(())
     }
@@ -119,7 +120,8 @@ impl Archiver<'_> {
         let route = calls
             .table(&self.backup().table_name)?
             .ok_or(JobError::Overtaken)?;
-        let (mut items, mut bytes) = (0, 0);
+        let mut items = 0;
+        let mut bytes = 0;
         for partition in route.all(IndexNumber::TABLE) {
             let Answer::Measured(measured) = calls
                 .repeat(&Destination::Partition(partition.number), Op::Measure)
@@ -148,7 +150,8 @@ impl Archiver<'_> {
         chain.attempts += 1;
         self.note(&chain).await?;
         self.remove_bases(chain.attempts).await?;
-        let (site, backup) = (self.site, self.backup());
+        let site = self.site;
+        let backup = self.backup();
         let extents = site
             .calls
             .extents(&backup.table_name, &backup.table, None)
@@ -165,10 +168,8 @@ impl Archiver<'_> {
         };
         let mut next = Some(0_u64.to_be_bytes().to_vec());
         while next.is_some() {
-            let (mut file, full_at) = (
-                FileWriter::begin(site, &LogEnd::default())?,
-                base.bytes + FILE_BYTES_MAX,
-            );
+            let mut file = FileWriter::begin(site, &LogEnd::default())?;
+            let full_at = base.bytes + FILE_BYTES_MAX;
             while let Some(row) = next.take_if(|_| base.bytes < full_at) {
                 let position = row
                     .first_chunk()
@@ -195,7 +196,8 @@ impl Archiver<'_> {
 
     /// Archives all changes up to now, and tells how far each partition was.
     async fn extend_log(&self, chain: &mut Chain) -> Result<Vec<Extent>, JobError> {
-        let (site, backup) = (self.site, self.backup());
+        let site = self.site;
+        let backup = self.backup();
         loop {
             let extents = site
                 .calls
@@ -323,7 +325,8 @@ impl Archiver<'_> {
 
     /// Removes what attempts before this one have stored, unless it counts.
     async fn remove_bases(&self, before: u64) -> Result<(), JobError> {
-        let (archive, backup) = (self.site.archive()?, self.backup());
+        let archive = self.site.archive()?;
+        let backup = self.backup();
         for name in archive.list(Some(&backup.object("base")?)).await? {
             let attempt = name
                 .as_str()

@@ -150,7 +150,8 @@ impl Files<'_> {
     }
 
     fn summary(&self) -> Value {
-        let (transfer, export) = (self.transfer, self.export);
+        let transfer = self.transfer;
+        let export = self.export;
         let mut summary = json!({
             "version": "2020-06-30",
             "exportArn": transfer.arn(self.id),

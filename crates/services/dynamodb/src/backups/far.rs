@@ -34,7 +34,8 @@ pub(crate) fn route(
     links: &Arc<Links>,
     router: &mut Router,
 ) {
-    let (backups, tables) = (catalog.clone(), catalog.clone());
+    let backups = catalog.clone();
+    let tables = catalog.clone();
     offer(links, router, BACKUP, move |from, id: String| {
         backup(backups.clone(), from, id)
     });

@@ -13,9 +13,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use quorate_archive::ObjectName;
+use quorate_cipher::{ScratchFile, ScratchReader};
 use quorate_dynamo_store::Change;
 use quorate_neighbours::Neighbour;
-use quorate_seal::{ScratchFile, ScratchReader};
 
 use crate::backups::error::JobError;
 use crate::backups::site::Site;
@@ -97,7 +97,8 @@ impl FileReader {
 }
 
 fn frame<T: DeserializeOwned>(from: &mut impl Read) -> io::Result<T> {
-    let (mut length, mut bytes) = ([0; 4], Vec::new());
+    let mut length = [0; 4];
+    let mut bytes = Vec::new();
     from.read_exact(&mut length)?;
     from.take(u32::from_le_bytes(length).into())
         .read_to_end(&mut bytes)?;

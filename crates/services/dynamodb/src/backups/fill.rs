@@ -61,7 +61,8 @@ impl<'a> Fill<'a> {
 
     /// Returns once the table and its global indexes serve all items.
     pub(super) async fn finish(self) -> Result<(), JobError> {
-        let (site, seeds) = (self.site, self.items.sort()?);
+        let site = self.site;
+        let seeds = self.items.sort()?;
         let (table, mut partitions) = serving(site, self.name, self.table_id).await?;
         seeding::forget_successors(site, &mut partitions).await?;
         let nodes = partitions.iter().flat_map(|stored| &stored.record.replicas);
@@ -79,10 +80,8 @@ async fn serving(
     name: &str,
     table_id: &str,
 ) -> Result<(Stored<TableRecord>, Partitions), JobError> {
-    let (mut bell, deadline) = (
-        site.catalog.view().subscribe(),
-        Instant::now() + SERVING_WAIT,
-    );
+    let mut bell = site.catalog.view().subscribe();
+    let deadline = Instant::now() + SERVING_WAIT;
     loop {
         bell.mark_unchanged();
         let table = site.catalog.read::<TableRecord>(name).await?;

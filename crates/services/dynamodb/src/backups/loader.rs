@@ -46,7 +46,8 @@ pub(super) async fn load(
 }
 
 fn next_batch(items: &mut Seeds) -> Result<Option<Vec<WriteOp>>, JobError> {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     while batch.len() < BATCH_ITEMS_MAX
         && bytes < BATCH_BYTES_MAX
         && let Some(item) = items.next_item()?
@@ -73,7 +74,8 @@ async fn send(
         parts.entry(number).or_default().push(write);
     }
     let sent = parts.into_iter().map(|(number, part)| async move {
-        let (to, op) = (Destination::Partition(number), Op::Load(part.clone()));
+        let to = Destination::Partition(number);
+        let op = Op::Load(part.clone());
         let fates = match site.calls.write(&to, op).await {
             Ok(Answer::Loaded(fates)) => fates,
             other => vec![Loaded::Again(format!("{other:?}")); part.len()],

@@ -20,6 +20,6 @@ mod seeding;
 mod site;
 mod transfer;
 
-pub(crate) use records::{close, fix_moment, is_read, present};
+pub(crate) use records::{close, fix_point, is_read, present};
 pub use run::run_backups;
 pub use site::Site;

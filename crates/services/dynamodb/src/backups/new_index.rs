@@ -72,7 +72,8 @@ async fn gather(
             }
         })
     };
-    let (mut rows, mut table_bytes) = (UnsortedIndex::new(index.0, &site.scratch)?, 0);
+    let mut rows = UnsortedIndex::new(index.0, &site.scratch)?;
+    let mut table_bytes = 0;
     let mut coming = Some(ask(0_u64.to_be_bytes().to_vec()));
     while let Some(page) = coming {
         let mut page = page.await.map_err(std::io::Error::from)??;

@@ -9,7 +9,7 @@ use quorate_neighbours::Neighbour;
 use crate::backups::error::JobError;
 use crate::backups::file::FileReader;
 use crate::backups::site::Site;
-use crate::model::{Backup, BackupMoment, BackupState, Base};
+use crate::model::{Backup, BackupPoint, BackupState, Base};
 
 /// The time between two questions about another region's backup.
 const ASK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
@@ -27,7 +27,7 @@ impl<'a> BackupReader<'a> {
     /// Waits until the archive has the moment.
     pub(super) async fn open(
         site: &'a Site,
-        of: &BackupMoment,
+        of: &BackupPoint,
     ) -> Result<BackupReader<'a>, JobError> {
         let mut bell = site.catalog.view().subscribe();
         let far = of
@@ -93,7 +93,8 @@ impl<'a> BackupReader<'a> {
                 .await
                 .map(Some)
         };
-        let (mut next, mut number) = (fetch(0).await?, 0);
+        let mut next = fetch(0).await?;
+        let mut number = 0;
         while let Some(file) = next {
             number += 1;
             (next, ()) = tokio::try_join!(fetch(number), self.unchanged(file, &mut each))?;

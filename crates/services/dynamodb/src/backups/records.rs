@@ -7,12 +7,12 @@ use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, Way};
 use crate::routing::{PartitionCalls, RouteError};
 
 /// Gives a backup its moment, unless it has one by then.
-pub(crate) async fn fix_moment(
+pub(crate) async fn fix_point(
     catalog: &Catalog,
     calls: &PartitionCalls,
     backup: &Backup,
 ) -> Result<Backup, RouteError> {
-    let moment = calls.fix_moment(&backup.table_name, &backup.table).await?;
+    let moment = calls.fix_point(&backup.table_name, &backup.table).await?;
     let set = |now: &mut Backup| {
         let is_open = now.moment.is_none() && now.kind == backup.kind;
         now.moment = Some(moment);
@@ -27,7 +27,7 @@ pub(crate) async fn present(
     table: &TableRecord,
     backup: &Backup,
 ) -> UnixMillis {
-    calls.fix_moment(&backup.table_name, table).await.unwrap_or_else(|error| {
+    calls.fix_point(&backup.table_name, table).await.unwrap_or_else(|error| {
         // A table that has lost its quorum is just the one that people need back.
         tracing::warn!(table = backup.table_name, %error, "a table is recovered from what is archived");
         backup.window(UnixMillis::now()).1

@@ -10,7 +10,7 @@ use crate::backups::error::JobError;
 use crate::backups::fill::Fill;
 use crate::backups::reader::BackupReader;
 use crate::backups::site::Site;
-use crate::model::{BackupMoment, FailedRestore, Filling, Resumed, TableRecord, TableStatus};
+use crate::model::{BackupPoint, FailedRestore, Filling, Resumed, TableRecord, TableStatus};
 
 /// Attempts in a row that may fail for a reason that does not pass by itself, such as a damaged object.
 const ATTEMPTS_MAX: u32 = 6;
@@ -76,7 +76,7 @@ async fn attempt(
     site: &Site,
     name: &str,
     table: &TableRecord,
-    from: &BackupMoment,
+    from: &BackupPoint,
 ) -> Result<(), JobError> {
     let mut filled = fill(site, name, table, from).await;
     if let (
@@ -131,7 +131,7 @@ async fn fill(
     site: &Site,
     name: &str,
     table: &TableRecord,
-    from: &BackupMoment,
+    from: &BackupPoint,
 ) -> Result<(), JobError> {
     let mut fill = Fill::begin(site, name, &table.table_id).await?;
     let add = async |change: Change| match change.new {

@@ -24,7 +24,7 @@ use crate::model::{
     Backup, BackupKind, BackupState, Filling, IndexNumber, TableRecord, TableStatus, Transfer, Way,
 };
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The time between two steps of a job: so old a change gets at most before it goes to the archive.
 const STEP_EVERY: Duration = Duration::from_secs(5);
 /// Jobs of one kind that run at once. Restores wait for backups, so the kinds do not share one bound.
@@ -180,7 +180,8 @@ pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
         }
         let site = Arc::new(site);
         let mut bell = site.catalog.view().watch(&[String::from("dynamodb/")]);
-        let (mut records, mut steps) = (Records::default(), BTreeMap::new());
+        let mut records = Records::default();
+        let mut steps = BTreeMap::new();
         loop {
             bell.mark_unchanged();
             let leads = voter.sessions().is_ok();
@@ -201,7 +202,7 @@ pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
                 .send_replace(running.filter_map(|(job, _)| job.fill()).collect());
             tokio::select! {
                 _ = bell.changed() => {}
-                () = next_tick(LOOK_EVERY) => {}
+                () = next_tick(POLL_EVERY) => {}
             }
         }
     })

@@ -276,7 +276,8 @@ mod tests {
 
     #[test]
     fn pieces_cover_their_range_and_follow_its_share_of_the_table() {
-        let (half, one) = (HashRange::cut(2)[1], HashRange { first: 7, last: 7 });
+        let half = HashRange::cut(2)[1];
+        let one = HashRange { first: 7, last: 7 };
         for (range, bytes, count) in [
             (HashRange::ALL, 0, 1),
             (HashRange::ALL, 900, 12),

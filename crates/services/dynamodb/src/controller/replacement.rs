@@ -50,7 +50,7 @@ pub fn decide_move(
     if record.state != PartitionState::Serving {
         return None;
     }
-    let view = View { record, nodes };
+    let view = ReplacementFacts { record, nodes };
     let decided = match &record.moving {
         Some(moving) => view.amend(moving, placement),
         None if may_begin => {
@@ -66,12 +66,12 @@ pub fn decide_move(
     decided
 }
 
-struct View<'a> {
+struct ReplacementFacts<'a> {
     record: &'a PartitionRecord,
     nodes: &'a Nodes,
 }
 
-impl View<'_> {
+impl ReplacementFacts<'_> {
     fn presence(&self, node: &NodeId) -> Presence {
         self.nodes.get(node).map_or(Presence::Gone, |n| n.presence)
     }
@@ -176,7 +176,8 @@ mod tests {
     /// Nodes with their folders, and whether they are there.
     fn nodes(seen: &[(&str, Presence, u64)]) -> Nodes {
         let seen = seen.iter().map(|(name, presence, home)| {
-            let (presence, home) = (*presence, Some(HomeId(*home)));
+            let presence = *presence;
+            let home = Some(HomeId(*home));
             (node(name), NodeSeen { presence, home })
         });
         seen.collect()

@@ -16,7 +16,7 @@ use crate::model::{
 };
 
 /// Longest time between two looks: sessions end without a word, and some steps wait for a time, not for a change.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Deleted tables that stay for their streams. Each keeps its replicas running, and test suites delete thousands.
 const DELETED_MAX: usize = 200;
@@ -229,7 +229,7 @@ impl Controller for TableController {
     }
 
     fn rest(&self) -> Duration {
-        LOOK_EVERY
+        POLL_EVERY
     }
 }
 

@@ -17,7 +17,7 @@ use crate::global::region::{Region, no_member};
 use crate::model::{Global, TableRecord};
 
 /// Longest time between two looks at who leads the catalog.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// Pause between two rounds while nothing changes, and while a member comes or goes.
 const ROUND_EVERY: Duration = Duration::from_secs(3);
 const ROUND_SOON: Duration = Duration::from_millis(200);
@@ -26,11 +26,9 @@ const ROUND_SOON: Duration = Duration::from_millis(200);
 pub fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) -> Boxed<'static, ()> {
     Box::pin(async move {
         let view = region.catalog.view();
-        let (mut bell, mut tables, mut envoys) = (
-            view.watch(&[key_of::<TableRecord>("")]),
-            Mirror::<TableRecord>::default(),
-            BTreeMap::new(),
-        );
+        let mut bell = view.watch(&[key_of::<TableRecord>("")]);
+        let mut tables = Mirror::<TableRecord>::default();
+        let mut envoys = BTreeMap::new();
         loop {
             bell.mark_unchanged();
             let mut before = std::mem::take(&mut envoys);
@@ -59,7 +57,7 @@ pub fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) -> Boxed<'static, ()
             drop(before);
             tokio::select! {
                 _ = bell.changed() => {}
-                () = next_tick(LOOK_EVERY) => {}
+                () = next_tick(POLL_EVERY) => {}
             }
         }
     })
@@ -73,7 +71,8 @@ struct TableEnvoy {
 
 impl TableEnvoy {
     async fn run(self) {
-        let (mut rounds, mut last) = (Rounds::default(), Ok(()));
+        let mut rounds = Rounds::default();
+        let mut last = Ok(());
         let mut bell = self.region.catalog.view().subscribe();
         loop {
             let before = self.known();

@@ -10,7 +10,7 @@ use quorate_dynamo_store::MemberId;
 use crate::model::{Global, TableRecord};
 
 /// A table's name, answered with [`Looked`].
-pub(crate) const LOOK: &str = "dynamodb.global.look";
+pub(crate) const POLL: &str = "dynamodb.global.look";
 /// [`Visit`], answered with [`Visited`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";
 /// An [`Address`] and an `Ask`, answered with a `Reply`.
@@ -18,7 +18,7 @@ pub(super) const ASK: &str = "dynamodb.global.ask";
 
 /// What `UpdateTable` wants to know of a region before it adds or deletes a replica there.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Looked {
+pub(crate) struct Polled {
     pub(crate) has_table: bool,
     pub(crate) is_protected: bool,
     /// The regions that it is linked to.

@@ -8,5 +8,5 @@ mod reception;
 mod region;
 
 pub use envoy::run_envoys;
-pub(crate) use messages::{LOOK, Looked};
+pub(crate) use messages::{POLL, Polled};
 pub use region::Region;

@@ -9,7 +9,7 @@ use quorate_dynamo_global::{Ask, Reply, Trouble, deliver};
 use quorate_dynamo_store::Time;
 use quorate_region::transport::Router;
 
-use crate::global::messages::{ASK, Address, AsJson, LOOK, Looked, VISIT, Visit, Visited};
+use crate::global::messages::{ASK, Address, AsJson, POLL, Polled, VISIT, Visit, Visited};
 use crate::global::region::{Region, no_member};
 use crate::model::{IdCounter, TableRecord};
 
@@ -19,9 +19,9 @@ const STANDING_TIMEOUT: Duration = Duration::from_secs(3);
 impl Region {
     pub(crate) fn route(self: &Arc<Self>, router: &mut Router) {
         self.links.route(router);
-        let [looks, visits, asks] = [self, self, self].map(Arc::clone);
+        let [polls, visits, asks] = [self, self, self].map(Arc::clone);
         self.links
-            .offer(router, LOOK, move |_, name| looks.clone().look(name));
+            .offer(router, POLL, move |_, name| polls.clone().inspect(name));
         self.links
             .offer(router, VISIT, move |_, visit| visits.clone().receive(visit));
         self.links.offer(router, ASK, move |from, (address, ask)| {
@@ -29,13 +29,13 @@ impl Region {
         });
     }
 
-    async fn look(self: Arc<Self>, name: String) -> Result<Looked, Trouble> {
+    async fn inspect(self: Arc<Self>, name: String) -> Result<Polled, Trouble> {
         let table = self
             .catalog
             .read::<TableRecord>(&name)
             .await
             .map_err(Trouble::unavailable)?;
-        Ok(Looked {
+        Ok(Polled {
             has_table: table.is_some(),
             is_protected: table.is_some_and(|table| table.record.deletion_protection),
             neighbours: self.links.regions().map_err(Trouble::unavailable)?,

@@ -94,7 +94,8 @@ pub(super) fn upkeep(
     table: &TableTaps,
     retention: Duration,
 ) -> Result<Option<Effect>, StoreError> {
-    let (log, now_ms) = (partition.change_log(), UnixMillis::now().0);
+    let log = partition.change_log();
+    let now_ms = UnixMillis::now().0;
     if log.taps.revision < table.revision() {
         return Ok(Some(Effect::SetTaps {
             taps: table.told(),

@@ -115,7 +115,7 @@ impl Duties {
     }
 
     /// Starts what is due on the partitions that are led here.
-    pub(crate) fn look(&mut self, known: &Known, scope: &Scope) {
+    pub(crate) fn poll(&mut self, known: &Known, scope: &Scope) {
         let now = Instant::now();
         let replicas = &self.reach.replicas;
         let replicas = match scope {
@@ -127,7 +127,7 @@ impl Duties {
                 .collect(),
         };
         for replica in replicas {
-            replica.heat.look(now.into(), self.split_heat);
+            replica.heat.poll(now.into(), self.split_heat);
             let leadership = replica.group.leadership();
             if !leadership.own {
                 continue;
@@ -145,8 +145,9 @@ impl Duties {
                 self.start_trim(&replica, &table.record.taps);
             }
             if record.index == IndexNumber::TABLE {
-                let (replica, region) = (replica.clone(), self.reach.region.clone());
-                Seat { replica, region }.look(table, &self.bell);
+                let replica = replica.clone();
+                let region = self.reach.region.clone();
+                Seat { replica, region }.poll(table, &self.bell);
             }
             if replica.busy.load(Ordering::Acquire) {
                 continue;
@@ -162,7 +163,8 @@ impl Duties {
             if replica.busy.swap(true, Ordering::AcqRel) {
                 continue;
             }
-            let (reach, bell) = (self.reach.clone(), self.bell.clone());
+            let reach = self.reach.clone();
+            let bell = self.bell.clone();
             tokio::spawn(async move {
                 if let Err(e) = work.carry_out(&reach, &replica).await {
                     tracing::debug!(partition = %replica.number, error = %e, "a background task is postponed");
@@ -178,7 +180,8 @@ impl Duties {
         if replica.moves.swap(true, Ordering::AcqRel) {
             return;
         }
-        let (catalog, bell) = (self.reach.catalog.clone(), self.bell.clone());
+        let catalog = self.reach.catalog.clone();
+        let bell = self.bell.clone();
         let replica = replica.clone();
         tokio::spawn(async move {
             let driven = moves::drive(&catalog, &replica).await;
@@ -204,7 +207,8 @@ impl Duties {
             return;
         };
         replica.trims.store(true, Ordering::Release);
-        let (replica, bell) = (replica.clone(), self.bell.clone());
+        let replica = replica.clone();
+        let bell = self.bell.clone();
         tokio::spawn(async move {
             let done: Result<(), DutyError> = async { Ok(replica.carry_out(&due?).await?) }.await;
             replica.trims.store(false, Ordering::Release);
@@ -312,7 +316,8 @@ impl Work {
             .map(|index| (index.number, index.fill))
             .collect();
         let reports = record.state == PartitionState::Creating;
-        let (feeds, locked) = (feed::is_due(replica, table), stats.locks > 0);
+        let feeds = feed::is_due(replica, table);
+        let locked = stats.locks > 0;
         let splits = if matches!(record.state, PartitionState::Splitting { .. }) {
             // Why it was begun does not matter to its end.
             Some(Reason::Size)

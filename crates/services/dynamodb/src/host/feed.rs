@@ -58,8 +58,10 @@ pub(crate) fn is_due(replica: &Replica, table: &TableRecord) -> bool {
 /// earlier entries are gone is not kept waiting for that. False if entries stay, because an index awaits its seeds.
 pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool, DutyError> {
     replica.lead().await?;
-    let (began, due) = (Instant::now(), replica.partition.outbox_last());
-    let (mut sent, mut trimmed) = (0, 0);
+    let began = Instant::now();
+    let due = replica.partition.outbox_last();
+    let mut sent = 0;
+    let mut trimmed = 0;
     let mut trimming: Option<JoinHandle<Result<Settled, Refusal>>> = None;
     loop {
         if trimming.is_none() && trimmed >= due && began.elapsed() > TURN {
@@ -152,7 +154,8 @@ async fn send_all(
     }
     let mut under_way = JoinSet::new();
     for (to, entries) in by_partition(route, entries)? {
-        let (calls, replica) = (reach.calls.clone(), replica.clone());
+        let calls = reach.calls.clone();
+        let replica = replica.clone();
         under_way.spawn(async move { send(&calls, &replica, to, entries).await });
     }
     let mut result = Ok(());

@@ -37,7 +37,8 @@ pub struct HeatLimits {
 impl HeatLimits {
     /// Whether a partition is asked for more than one should serve: shares of both limits add up, as in AWS.
     fn are_passed(self, reads: u64, writes: u64) -> bool {
-        let (reads, writes) = (u128::from(reads), u128::from(writes));
+        let reads = u128::from(reads);
+        let writes = u128::from(writes);
         let limits = (
             u128::from(self.reads.max(1)),
             u128::from(self.writes.max(1)),
@@ -125,7 +126,7 @@ impl Heat {
     }
 
     /// Ends the window when its time is over.
-    pub(crate) fn look(&self, now: Instant, limits: HeatLimits) {
+    pub(crate) fn poll(&self, now: Instant, limits: HeatLimits) {
         let mut windows = self.windows.lock().expect("no holder panics");
         let elapsed = now.saturating_duration_since(windows.began);
         if elapsed < WINDOW {
@@ -240,7 +241,7 @@ mod tests {
                 heat.note_write(1, || Some(n));
             }
             at += 1;
-            heat.look(start + Duration::from_secs(at), LIMITS);
+            heat.poll(start + Duration::from_secs(at), LIMITS);
             heat.is_hot()
         };
         assert!(!second(200) && !second(200) && !second(200) && second(200));
@@ -263,7 +264,7 @@ mod tests {
         heat.note_read(4_097, false, || None);
         heat.note_read(100, true, || None);
         heat.note_read(9_000, true, || None);
-        heat.look(start + WINDOW, LIMITS);
+        heat.poll(start + WINDOW, LIMITS);
         // 0.5 + 1 + 1 + 3, and half of it after one second.
         assert_eq!(heat.rates().reads, 3);
     }

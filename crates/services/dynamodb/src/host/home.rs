@@ -13,8 +13,8 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use quorate_cipher::Cipher;
 use quorate_consensus::{GroupError, Voter};
-use quorate_seal::Cipher;
 
 use crate::model::HomeId;
 
@@ -66,11 +66,9 @@ pub fn leave_alone(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), Gr
 /// # Errors
 /// When it cannot be read or written.
 pub(crate) fn open(folder: &Path) -> io::Result<HomeId> {
-    let (name, items, log) = (
-        folder.join("home"),
-        items_folder(folder),
-        log_folder(folder),
-    );
+    let name = folder.join("home");
+    let items = items_folder(folder);
+    let log = log_folder(folder);
     let opening = decide_opening(name.exists(), items.exists(), log.exists());
     if opening == Opening::Keep {
         match u64::from_str_radix(String::from_utf8_lossy(&std::fs::read(&name)?).trim(), 16) {

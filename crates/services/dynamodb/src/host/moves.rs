@@ -57,7 +57,9 @@ pub(crate) async fn drive(catalog: &Catalog, replica: &Arc<Replica>) -> Result<b
         return Ok(false);
     };
     if let Some(moving) = &read.record.moving {
-        let (leaves, joins, stage) = (&moving.leaves, &moving.joins, moving.stage);
+        let leaves = &moving.leaves;
+        let joins = &moving.joins;
+        let stage = moving.stage;
         tracing::info!(partition = %replica.number, %leaves, %joins, ?stage, "a step of a move is done");
     }
     match catalog.commit(Txn::new().replace(&read, &next)).await {

@@ -12,11 +12,11 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
 use quorate_base::Boxed;
+use quorate_cipher::Cipher;
 use quorate_consensus::{GroupError, GroupId, Host, Voter, voter_id};
 use quorate_control::{Catalog, CatalogError, Links, OnEnd, Txn, next_tick};
 use quorate_dynamo_store::{PartitionId, Store, StoreError};
 use quorate_region::transport::{Caller, Requester, Router};
-use quorate_seal::Cipher;
 
 use crate::backups::Site;
 use crate::global::Region;
@@ -35,7 +35,7 @@ use crate::model::{HomeId, NodeHome, PartitionNumber, PartitionRecord, ReplicaRo
 use crate::routing::{PartitionCalls, Routes};
 
 /// Longest time between two looks at the catalog and at the partitions that are led here.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// With more than these, looks are rarer. Writes and changes of the catalog still cause one at once.
 const MANY_PARTITIONS: usize = 200;
 /// Pause before the catalog is told again where the replicas of this node are.
@@ -281,23 +281,24 @@ impl PartitionHost {
                 eventual_delay: self.config.eventual_delay,
                 stream_retention: self.config.stream_retention,
             };
-            let (bytes, heat) = (self.config.split_bytes, self.config.split_heat);
+            let bytes = self.config.split_bytes;
+            let heat = self.config.split_heat;
             let mut duties = Duties::new(reach, self.bells.work.clone(), bytes, heat);
             let telling = tokio::spawn(self.clone().tell_home());
             let reclaiming = tokio::spawn(super::reclaim::reclaim(self.store.clone()));
             let mut is_routine = true;
             loop {
                 bell.mark_unchanged();
-                let scope = self.look(&mut known, is_routine).await.unwrap_or_else(|e| {
+                let scope = self.poll(&mut known, is_routine).await.unwrap_or_else(|e| {
                     tracing::warn!(error = %e, "the partitions that the catalog assigns could not be started");
                     Scope::All
                 });
-                duties.look(&known, if is_routine { &Scope::All } else { &scope });
+                duties.poll(&known, if is_routine { &Scope::All } else { &scope });
                 self.seeds.sweep();
                 let period = if known.partitions.iter().len() > MANY_PARTITIONS {
-                    4 * LOOK_EVERY
+                    4 * POLL_EVERY
                 } else {
-                    LOOK_EVERY
+                    POLL_EVERY
                 };
                 is_routine = true;
                 tokio::select! {
@@ -340,7 +341,7 @@ impl PartitionHost {
     }
 
     /// Brings up what is placed here and takes down what no record names any more.
-    async fn look(&self, known: &mut Known, is_routine: bool) -> Result<Scope, LookError> {
+    async fn poll(&self, known: &mut Known, is_routine: bool) -> Result<Scope, PollError> {
         let scope = known.refresh(&self.catalog, is_routine)?;
         if matches!(&scope, Scope::Tables(names) if names.is_empty()) {
             return Ok(scope);
@@ -400,7 +401,7 @@ impl PartitionHost {
     }
 
     /// Removes a replica and all that it left on disk.
-    pub(crate) async fn remove(&self, number: PartitionNumber) -> Result<(), LookError> {
+    pub(crate) async fn remove(&self, number: PartitionNumber) -> Result<(), PollError> {
         tracing::info!(partition = %number, "a replica is removed");
         self.replicas.forget(number);
         self.groups.remove_group(GroupId(number.0)).await?;
@@ -423,7 +424,7 @@ fn leftovers(store: &Store, groups: &Host) -> Result<BTreeSet<PartitionNumber>, 
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LookError {
+pub(crate) enum PollError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]

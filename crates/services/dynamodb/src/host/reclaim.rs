@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use quorate_dynamo_store::Store;
 
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_secs(5);
 /// A rewrite is followed by a rest so many times as long, which bounds its share of the disk and the processor.
 const REST_FACTOR: u32 = 10;
 /// The rest after a rewrite that failed or had no room.
@@ -16,7 +16,7 @@ const RETRY: Duration = Duration::from_secs(300);
 /// Rewrites the store's files whenever they hold much waste, until the future is dropped.
 pub(super) async fn reclaim(store: Store) {
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_EVERY).await;
         if !store.has_much_waste() {
             continue;
         }
@@ -30,7 +30,7 @@ pub(super) async fn reclaim(store: Store) {
             }
             Ok(Ok(false)) => {
                 tracing::warn!(
-                    "the disk has too little room to rewrite the files without deleted items"
+                    "the disk has too little space to rewrite the files without deleted items"
                 );
                 RETRY
             }

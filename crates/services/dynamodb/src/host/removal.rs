@@ -10,7 +10,7 @@ use std::time::Duration;
 use quorate_base::NodeId;
 use quorate_control::Stored;
 
-use crate::host::partition_host::{LookError, PartitionHost};
+use crate::host::partition_host::{PartitionHost, PollError};
 use crate::model::{PartitionNumber, PartitionRecord};
 
 /// Longest wait for the catalog's word.
@@ -20,7 +20,7 @@ const CATALOG_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn remove_abandoned(
     host: &PartitionHost,
     candidates: &[PartitionNumber],
-) -> Result<(), LookError> {
+) -> Result<(), PollError> {
     let listed =
         tokio::time::timeout(CATALOG_TIMEOUT, host.catalog.list::<PartitionRecord>()).await;
     let Ok(listed) = listed else {
@@ -87,7 +87,8 @@ mod tests {
 
     #[test]
     fn only_what_no_record_names_is_abandoned() {
-        let (here, there) = ("us-east-1a-1", "us-east-1b-1");
+        let here = "us-east-1a-1";
+        let there = "us-east-1b-1";
         let splitting = PartitionState::Splitting {
             at: 7,
             right: PartitionNumber(9),

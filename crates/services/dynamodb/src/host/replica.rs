@@ -29,7 +29,7 @@ const LOCK_WAIT: Duration = Duration::from_secs(5);
 /// Longest wait for global indexes to follow.
 const FEED_WAIT: Duration = Duration::from_millis(50);
 /// Pause between two looks at something that another one is about to end.
-pub(super) const LOOK_PAUSE: Duration = Duration::from_millis(5);
+pub(super) const POLL_PAUSE: Duration = Duration::from_millis(5);
 
 /// A replica that runs.
 pub(crate) struct Replica {
@@ -327,7 +327,7 @@ impl Replica {
                     let why = "the item is locked by a transaction";
                     return Err(Refusal::Unavailable(why.to_owned()));
                 }
-                tokio::time::sleep(LOOK_PAUSE).await;
+                tokio::time::sleep(POLL_PAUSE).await;
                 continue;
             }
             let strong = freshness == Freshness::Strong;

@@ -110,14 +110,15 @@ impl Seat {
     }
 
     /// Starts what the table's record makes due. It runs beside the other duties: a cut may last for days.
-    pub(super) fn look(self, table: &Stored<TableRecord>, bell: &Arc<Notify>) {
+    pub(super) fn poll(self, table: &Stored<TableRecord>, bell: &Arc<Notify>) {
         let plan = match &table.record.global {
             Some(global) => global.group.plan(),
             // It stays closed to writes.
             None if table.record.status == TableStatus::Deleting => return,
             None => Plan::default(),
         };
-        let (sharing, revision) = (self.partition().sharing(), table.revision.0);
+        let sharing = self.partition().sharing();
+        let revision = table.revision.0;
         let seat = self.clone();
         if sharing.lacks(revision, &plan) {
             self.start(|state| &state.plans, bell, async move {

@@ -25,7 +25,7 @@ const ASK_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time for an election before it is asked for again.
 const ELECTION_TIME: Duration = Duration::from_millis(150);
 /// Pause between two looks.
-const LOOK_PAUSE: Duration = Duration::from_millis(5);
+const POLL_PAUSE: Duration = Duration::from_millis(5);
 /// Entries that a replica may lack to be chosen.
 const BEHIND_MAX: u64 = 64;
 
@@ -70,7 +70,7 @@ pub(crate) async fn until_led(reach: &Reach, right: PartitionNumber, heir: NodeI
                 }
             }
         }
-        tokio::time::sleep(LOOK_PAUSE).await;
+        tokio::time::sleep(POLL_PAUSE).await;
     }
     if let Some(replica) = reach.replicas.get(right)
         && let Err(e) = replica.group.elect(OWN_TIMEOUT).await

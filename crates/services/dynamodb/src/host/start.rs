@@ -7,7 +7,7 @@ use quorate_dynamo_store::{Partition, PartitionId, PartitionSpec, Store, StoreEr
 
 use crate::host::known::Known;
 use crate::host::machine::{PartitionMachine, SplitDone};
-use crate::host::partition_host::{LookError, PartitionHost};
+use crate::host::partition_host::{PartitionHost, PollError};
 use crate::host::replica::Replica;
 use crate::model::spec::spec_of;
 use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaRole};
@@ -20,7 +20,7 @@ impl PartitionHost {
         record: &PartitionRecord,
         role: ReplicaRole,
         known: &Known,
-    ) -> Result<bool, LookError> {
+    ) -> Result<bool, PollError> {
         let id = PartitionId(number.0);
         let voters = known.voters(record.founders());
         let spec = known.table_of(record).and_then(|t| spec_of(t, record));
@@ -69,7 +69,7 @@ impl PartitionHost {
         number: PartitionNumber,
         partition: Partition,
         beginning: Beginning,
-    ) -> Result<(), LookError> {
+    ) -> Result<(), PollError> {
         let id = GroupId(number.0);
         let machine =
             PartitionMachine::new(partition.clone(), self.store.clone(), self.bells.clone());
@@ -81,7 +81,8 @@ impl PartitionHost {
             Beginning::Late => self.groups.start_group(id, machine, None).await,
         };
         let group = group?;
-        let (mut leadership, bell) = (group.watch_leadership(), self.bells.work.clone());
+        let mut leadership = group.watch_leadership();
+        let bell = self.bells.work.clone();
         let replica = Replica::new(number, partition, group, joined);
         self.replicas.insert(replica);
         // A new table is ACTIVE once its first leaders have reported.
@@ -122,7 +123,7 @@ impl PartitionHost {
             let beginning = Beginning::Split(origin);
             self.launch(done.right, partition, beginning).await
         };
-        let started: Result<(), LookError> = started.await;
+        let started: Result<(), PollError> = started.await;
         if let Err(e) = started {
             tracing::warn!(partition = %done.right, error = %e, "the right half of a split does not start");
         }

@@ -34,10 +34,10 @@ pub(crate) async fn prepare(
         // A lock must not overtake writes that were evaluated without it.
         replica.drain(&keys).await?;
         let now = UnixMillis::now().0;
-        let look = || replica.partition.prepare(now, txn, writes, &latch);
-        let prepared = match look() {
+        let poll = || replica.partition.prepare(now, txn, writes, &latch);
+        let prepared = match poll() {
             Ok(prepared) => prepared,
-            Err(_) => match replica.confirmed(look).await? {
+            Err(_) => match replica.confirmed(poll).await? {
                 Ok(prepared) => prepared,
                 Err(refused) => return not_prepared(refused),
             },

@@ -11,7 +11,7 @@ use quorate_consensus::GroupError;
 use quorate_dynamo_store::{Effect, ItemKey, Latch, WriteAnswer, WriteError, WriteOp};
 
 use crate::host::machine::{Fate, command, fate};
-use crate::host::replica::{LOOK_PAUSE, READS_MAX, Replica, not_done, unread};
+use crate::host::replica::{POLL_PAUSE, READS_MAX, Replica, not_done, unread};
 use crate::host::settling::{QUORUM_TIMEOUT, Settled, Settling, settled, settled_as};
 use crate::messages::{Answer, Refusal};
 
@@ -42,8 +42,8 @@ impl Replica {
             let changes_nothing;
             let mut evaluated = self.partition.evaluate_after(term, now, op, &latch);
             if evaluated.is_err() && !on_expected {
-                let look = || self.partition.evaluate(now, op, &latch);
-                evaluated = self.confirmed(look).await?;
+                let poll = || self.partition.evaluate(now, op, &latch);
+                evaluated = self.confirmed(poll).await?;
             }
             let settling = match evaluated {
                 Ok(mut evaluated) => {
@@ -106,11 +106,11 @@ impl Replica {
 
     /// Looks once more at a write that was refused, as a strong read: a refusal says what the state is, so it must be
     /// the newest.
-    pub(crate) async fn confirmed<T>(&self, look: impl Fn() -> T) -> Result<T, Refusal> {
+    pub(crate) async fn confirmed<T>(&self, poll: impl Fn() -> T) -> Result<T, Refusal> {
         for _ in 0..READS_MAX {
             let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
             let permit = permit.map_err(not_done)?;
-            let found = look();
+            let found = poll();
             if permit.still_valid() {
                 return Ok(found);
             }
@@ -189,7 +189,7 @@ impl Replica {
             // Commands are applied in order: what was appended before this empty one is applied when it is.
             match self.propose(term, Vec::new()).await {
                 Ok(_) => return,
-                Err(_) => tokio::time::sleep(LOOK_PAUSE).await,
+                Err(_) => tokio::time::sleep(POLL_PAUSE).await,
             }
         }
     }

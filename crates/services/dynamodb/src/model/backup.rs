@@ -183,7 +183,7 @@ impl Record for Backup {
 
 /// One moment of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BackupMoment {
+pub struct BackupPoint {
     pub(crate) backup: String,
     pub(crate) table_name: String,
     pub(crate) moment: UnixMillis,
@@ -198,7 +198,7 @@ pub enum Filling {
     /// From a backup.
     Restore {
         /// Which, and of when.
-        from: BackupMoment,
+        from: BackupPoint,
         /// Whether that is a continuous one.
         to_point_in_time: bool,
         /// Why the last attempt failed. The table can be deleted then.

@@ -79,18 +79,3 @@ impl Record for IdCounter {
     const TABLE: &'static str = "dynamodb/counter";
     const VERSION: u32 = 1;
 }
-
-/// A random UUID, version 4.
-pub(crate) fn uuid() -> String {
-    let random: u128 = rand::random();
-    let fixed = (random & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62);
-    let hex = format!("{fixed:032x}");
-    let parts = [
-        &hex[..8],
-        &hex[8..12],
-        &hex[12..16],
-        &hex[16..20],
-        &hex[20..],
-    ];
-    parts.join("-")
-}

@@ -14,12 +14,11 @@ mod table;
 mod taps;
 mod transfer;
 
-pub use backup::{Backup, BackupKind, BackupMoment, BackupState, FailedRestore, Filling, Resumed};
+pub use backup::{Backup, BackupKind, BackupPoint, BackupState, FailedRestore, Filling, Resumed};
 pub(crate) use backup::{Base, Chain, DAY_MS, DAYS_MAX, LogEnd};
 pub use contributors::{ContributorInsights, ContributorRule, Ranking};
 pub(crate) use deleted::{deleted_id, is_deleted, name_of};
 pub use global::Global;
-pub(crate) use ids::uuid;
 pub use ids::{IdCounter, IndexNumber, PartitionNumber, TableNumber};
 pub use moves::{HomeId, Move, MoveStage, NodeHome, ReplicaRole};
 pub use partition::{HashRange, PartitionRecord, PartitionState};

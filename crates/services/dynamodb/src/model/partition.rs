@@ -35,7 +35,8 @@ impl HashRange {
     /// Piece `at` of the hash space cut into `count` pieces; none when there is no such piece.
     #[must_use]
     pub fn piece(at: u32, count: u32) -> Option<HashRange> {
-        let (at, count) = (u128::from(at), u128::from(count));
+        let at = u128::from(at);
+        let count = u128::from(count);
         if at >= count {
             return None;
         }

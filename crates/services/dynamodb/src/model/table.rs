@@ -9,7 +9,7 @@ use quorate_control::{Record, Stored, Txn};
 use quorate_dynamo_lang::ScalarType;
 
 use crate::model::contributors::ContributorInsights;
-use crate::model::ids::{IdCounter, IndexNumber, TableNumber, uuid};
+use crate::model::ids::{IdCounter, IndexNumber, TableNumber};
 use crate::model::{Filling, Global, TableTaps};
 
 /// AWS's `TableStatus`.
@@ -292,7 +292,7 @@ impl TableRecord {
     /// A new table of the same shape, without what AWS never copies to a restored table or a replica.
     pub(crate) fn copy(&self, filling: Filling, now: UnixMillis) -> TableRecord {
         TableRecord {
-            table_id: uuid(),
+            table_id: quorate_base::new_uuid(),
             status: TableStatus::Creating,
             created_at: now,
             class_changed_at: None,

@@ -6,7 +6,7 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 use quorate_dynamo_files::{Compression, Encoding, Format};
 
-use crate::model::{BackupMoment, TableRecord};
+use crate::model::{BackupPoint, TableRecord};
 
 /// A place in a bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ pub(crate) enum Way {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Export {
     /// An incremental export has the changes before this moment.
-    pub(crate) of: BackupMoment,
+    pub(crate) of: BackupPoint,
     pub(crate) increment: Option<Increment>,
     pub(crate) encoding: Encoding,
     pub(crate) sse_algorithm: String,

@@ -18,7 +18,8 @@ impl PartitionCalls {
         table: &TableRecord,
         seal_ms: Option<u64>,
     ) -> Result<Vec<Extent>, RouteError> {
-        let (mut extents, mut next) = (Vec::new(), Some(0));
+        let mut extents = Vec::new();
+        let mut next = Some(0);
         while let Some(position) = next {
             let op = Op::Changes(ChangeOp::Extent {
                 position,
@@ -60,7 +61,7 @@ impl PartitionCalls {
 
     /// A moment that has every write that was acknowledged before the call, and none that begins after it, whatever the nodes'
     /// clocks say.
-    pub(crate) async fn fix_moment(
+    pub(crate) async fn fix_point(
         &self,
         name: &str,
         table: &TableRecord,

@@ -164,7 +164,8 @@ mod tests {
         ) {
             let limit = Limit { rate, burst_s };
             let mut bucket = Bucket::full(limit, 0);
-            let (mut now, mut used) = (0, 0);
+            let mut now = 0;
+            let mut used = 0;
             for (passed, want, owed) in steps {
                 now += passed;
                 let drawn = bucket.draw(draw(limit, owed, want), now);

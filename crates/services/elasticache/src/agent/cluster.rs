@@ -27,7 +27,7 @@ const PROMOTION_MAX: Duration = Duration::from_secs(6);
 const COORDINATED_MAX_MS: u64 = 20_000;
 /// How long a vote may take to begin: engines look every 100 ms.
 const VOTE_MAX: Duration = Duration::from_secs(1);
-const VOTE_LOOK_EVERY: Duration = Duration::from_millis(20);
+const VOTE_POLL_EVERY: Duration = Duration::from_millis(20);
 /// How often an engine is told to carry a user's failover out: it gives up when its primary is slow to stand still.
 const TEST_FAILOVER_TRIES_MAX: u32 = 5;
 
@@ -51,7 +51,7 @@ pub(crate) struct ClusterNotes {
 }
 
 /// What a look at the cluster came to.
-pub(crate) enum Tended {
+pub(crate) enum Reconciled {
     /// A step was done.
     Busy,
     /// The engine does not play its part yet.
@@ -71,16 +71,16 @@ enum Raised {
 
 impl Member {
     /// Looks at the cluster with the eyes of the own engine, and does what is next.
-    pub(crate) async fn tend_cluster(
+    pub(crate) async fn reconcile_cluster(
         &mut self,
         cache: &Stored<Cache>,
         shard: &Shard,
-    ) -> Result<Tended, StepError> {
+    ) -> Result<Reconciled, StepError> {
         let Some(engine) = &mut self.engine else {
-            return Ok(Tended::Joins);
+            return Ok(Reconciled::Joins);
         };
         let Server::Redis(redis) = &engine.server else {
-            return Ok(Tended::Joins);
+            return Ok(Reconciled::Joins);
         };
         let record = &cache.record;
         let nodes = redis.client().cluster_nodes().await?;
@@ -120,7 +120,7 @@ impl Member {
         };
         if let Some(step) = decide_cluster(&facts) {
             self.do_cluster_step(cache, &nodes, step).await?;
-            return Ok(Tended::Busy);
+            return Ok(Reconciled::Busy);
         }
         let served = serves_all(redis.client()).await?;
         self.uncovered = !served;
@@ -129,12 +129,12 @@ impl Member {
             self.end_late_change(cache, shard).await?;
             // A member that does not know who has the slots of its own primary, as that one is gone, may have to replace it.
             return Ok(if has_its_role(&facts) {
-                Tended::Formed
+                Reconciled::Formed
             } else {
-                Tended::Joins
+                Reconciled::Joins
             });
         }
-        Ok(Tended::Joins)
+        Ok(Reconciled::Joins)
     }
 
     async fn do_cluster_step(
@@ -256,7 +256,7 @@ impl Member {
         let since = Instant::now();
         // After a vote of its own, the engine begins another only seconds later: that one has raised the epoch, too.
         while client.cluster_epoch().await? <= before && since.elapsed() < VOTE_MAX {
-            tokio::time::sleep(VOTE_LOOK_EVERY).await;
+            tokio::time::sleep(VOTE_POLL_EVERY).await;
         }
         let is_raised = client.raise_own_epoch().await?;
         if client.info().await?.replica.is_none() {

@@ -32,7 +32,7 @@ pub(crate) struct Vigil {
 
 impl Vigil {
     /// Takes in what the engine says of its primary.
-    pub(crate) async fn look(&mut self, replica: Option<&ReplicaInfo>) {
+    pub(crate) async fn poll(&mut self, replica: Option<&ReplicaInfo>) {
         let Some((primary, linked)) = replica.and_then(|r| Some((r.primary?, r.linked))) else {
             *self = Vigil::default();
             return;

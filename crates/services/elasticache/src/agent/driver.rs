@@ -3,7 +3,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Driven, Progress, Txn, key_of};
 use quorate_engines::EngineError;
-use quorate_folders::SealError;
+use quorate_folders::EncryptionError;
 
 use crate::agent::failing::in_short;
 use crate::agent::member::Member;
@@ -29,11 +29,11 @@ pub(crate) enum StepError {
     Host(String),
 }
 
-impl From<SealError> for StepError {
-    fn from(error: SealError) -> StepError {
+impl From<EncryptionError> for StepError {
+    fn from(error: EncryptionError) -> StepError {
         match error {
-            SealError::Catalog(error) => error.into(),
-            SealError::Folder(error) => error.into(),
+            EncryptionError::Catalog(error) => error.into(),
+            EncryptionError::Folder(error) => error.into(),
         }
     }
 }
@@ -41,8 +41,8 @@ impl From<SealError> for StepError {
 impl Driven for Member {
     type Error = StepError;
 
-    async fn look(&mut self) -> Result<Progress, StepError> {
-        self.folder_seal.unlock().await?;
+    async fn poll(&mut self) -> Result<Progress, StepError> {
+        self.encrypted_folder.unlock().await?;
         let ended = self.notice_exit();
         let Some(cache) = self.host.cache_of(&self.id)? else {
             return self.leave_when_gone().await;
@@ -76,7 +76,7 @@ impl Driven for Member {
                     text,
                 )
             };
-            self.folder_seal.keep(&name, event).await?;
+            self.encrypted_folder.keep(&name, event).await?;
         }
         if self.cannot_restore(&cache.record, &shard, &record) {
             return Ok(Progress::Waiting);

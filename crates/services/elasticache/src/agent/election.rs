@@ -37,7 +37,8 @@ impl AgentHost {
             return Ok(());
         };
         let mut record = read.record.clone();
-        let (cluster, new) = (record.settings.cluster_mode, election.leader);
+        let cluster = record.settings.cluster_mode;
+        let new = election.leader;
         let shard = record.topology.shards.get_mut(&number);
         let Some(old) = shard.and_then(|s| s.follow_election(new, election.config_epoch, cluster))
         else {

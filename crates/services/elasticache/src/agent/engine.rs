@@ -12,9 +12,9 @@ use quorate_engines::{EngineProcess, ExitKind};
 use crate::agent::front::OpenFront;
 use crate::agent::in_sync::SyncNotes;
 use crate::agent::memory::MemoryNotes;
-use crate::catalogue::Directive;
 use crate::decide::whole::{becomes_whole, may_be_promoted};
 use crate::model::Durability;
+use crate::offerings::Directive;
 
 /// How long an engine may take to stop in order.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(20);

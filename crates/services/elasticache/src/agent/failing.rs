@@ -9,9 +9,9 @@ use quorate_engines::{EngineError, ExitKind};
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 use crate::agent::wanted;
-use crate::catalogue::Directive;
 use crate::events;
 use crate::model::{Cache, Member as MemberRecord};
+use crate::offerings::Directive;
 
 /// The pause after the first try; it doubles with each.
 const PAUSE_MIN: Duration = Duration::from_millis(200);

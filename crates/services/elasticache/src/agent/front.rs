@@ -56,7 +56,8 @@ impl Member {
 
     /// Writes the certificates that a Redis engine with TLS needs.
     pub(crate) fn write_certificates(&self, cache: &Cache) -> Result<(), EngineError> {
-        let (paths, account) = (self.paths()?, &self.host.account);
+        let paths = self.paths()?;
+        let account = &self.host.account;
         if cache.settings.transit_encryption {
             paths.write_tls(account, &self.host.certificates()?)?;
             if cache.settings.cluster_mode {
@@ -67,11 +68,15 @@ impl Member {
     }
 
     /// Brings the way that a running engine listens and connects to what the record says.
-    pub(crate) async fn tend_front(&mut self, cache: &Stored<Cache>) -> Result<(), StepError> {
+    pub(crate) async fn reconcile_listeners(
+        &mut self,
+        cache: &Stored<Cache>,
+    ) -> Result<(), StepError> {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
-        let (terms, tls) = (self.terms(cache)?, inner_tls(&cache.record));
+        let terms = self.terms(cache)?;
+        let tls = inner_tls(&cache.record);
         // Durability comes with a restart.
         let is_wanted = engine.front.is_some()
             || engine.tls != tls
@@ -109,7 +114,8 @@ impl Member {
     /// Opens a front for an engine that has no port of its own.
     pub(crate) fn open_front(&mut self, cache: &Stored<Cache>) -> Result<(), StepError> {
         let terms = self.terms(cache)?;
-        let (policy, paths) = (self.policy(cache, &terms)?, self.paths()?);
+        let policy = self.policy(cache, &terms)?;
+        let paths = self.paths()?;
         let Some(engine) = &mut self.engine else {
             return Ok(());
         };
@@ -117,7 +123,8 @@ impl Member {
             Server::Memcached(server) => server.socket().map_or_else(|| paths.socket(), Into::into),
             Server::Redis(_) => paths.socket(),
         };
-        let (address, protocol) = (engine.listen, protocol(engine, &cache.record));
+        let address = engine.listen;
+        let protocol = protocol(engine, &cache.record);
         let front =
             Front::open(address, &socket, protocol, policy).map_err(|e| match e.kind() {
                 io::ErrorKind::AddrInUse => EngineError::PortInUse { address },

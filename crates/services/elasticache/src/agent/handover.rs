@@ -18,7 +18,7 @@ use crate::model::{Cache, Coordinated, Sentinel, Shard};
 const RELEASE_MAX_MS: u64 = 10_000;
 /// How long a primary holds writes back until its replica has everything.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
 
 impl Member {
     /// Hands over, when this member is the primary that is to, and every Sentinel has let go.
@@ -86,7 +86,7 @@ impl Member {
                     Err(e) => why = e.to_string(),
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         // An engine that gave up by itself has nothing to end, and says so. `to` has no clients yet, whatever it has become.
         if let Err(e) = client.end_hand_over().await {
@@ -105,7 +105,9 @@ impl Member {
         coordinated: &Coordinated,
         handed_over: Result<(), String>,
     ) -> Result<(), StepError> {
-        let (number, old, new) = (self.id.shard, self.id.member, coordinated.to);
+        let number = self.id.shard;
+        let old = self.id.member;
+        let new = coordinated.to;
         let told = match &handed_over {
             Ok(()) => coordinated
                 .is_test

@@ -18,10 +18,10 @@ use quorate_engines::redis::ServerInfo;
 use crate::agent::driver::StepError;
 use crate::agent::engine::Engine;
 use crate::agent::member::Member;
-use crate::catalogue::Directive;
 use crate::decide::in_sync::{protection_event, responsive};
 use crate::events;
 use crate::model::{Cache, Durability, MemberNumber, Shard};
+use crate::offerings::Directive;
 
 /// How long a replica may hold writes up while it joins.
 const JOIN_MAX: Duration = Duration::from_secs(1);
@@ -203,7 +203,8 @@ impl Member {
         if let Some(engine) = &mut self.engine {
             engine.sync.recorded = None;
         }
-        let (catalog, id) = (&self.host.catalog, &self.id);
+        let catalog = &self.host.catalog;
+        let id = &self.id;
         let is_written = retry(|| async {
             let Some(read) = catalog.read::<Cache>(&cache.id).await? else {
                 return Ok(false);

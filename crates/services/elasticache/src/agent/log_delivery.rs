@@ -11,8 +11,8 @@ use quorate_engines::redis::RedisClient;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::assignment::member_folder;
 use super::host::AgentHost;
-use super::look::member_folder;
 use crate::events::member_name;
 use crate::model::{Cache, LogDestination};
 

@@ -49,9 +49,11 @@ impl FrontLogins {
 
     /// The check that a front runs at each login.
     pub(crate) fn into_check(self, host: &AgentHost, cache: &Stored<Cache>) -> Logins {
-        let (id, inner) = ([cache.id.clone()], cache.record.inner_password.clone());
+        let id = [cache.id.clone()];
+        let inner = cache.record.inner_password.clone();
         let region = host.config.node.zone().region();
-        let (check, view) = (host.login_check.clone(), host.catalog.view().clone());
+        let check = host.login_check.clone();
+        let view = host.catalog.view().clone();
         let kind = if cache.record.settings.is_serverless() {
             "serverlesscache"
         } else {
@@ -71,7 +73,8 @@ impl FrontLogins {
             let token = String::from_utf8_lossy(password);
             let checked = check(&token, &expected, &|account| {
                 // The name of a user that logs in by IAM is its id.
-                let (cache, user) = (&id[0], &user.to_ascii_lowercase());
+                let cache = &id[0];
+                let user = &user.to_ascii_lowercase();
                 let arn = |kind, id| format!("arn:aws:elasticache:{region}:{account}:{kind}:{id}");
                 vec![
                     connect(arn(kind, cache), view.read(cache), |it: Cache| it.tags),

@@ -11,15 +11,15 @@ use quorate_base::Epoch;
 use quorate_control::{Progress, QUEUED, Stored};
 use quorate_engines::redis::{RedisPaths, ServerInfo};
 use quorate_engines::{EngineError, ExitKind};
-use quorate_folders::FolderSeal;
+use quorate_folders::EncryptedFolder;
 
+use crate::agent::assignment::MemberId;
 use crate::agent::cluster::ClusterNotes;
 use crate::agent::death::Vigil;
 use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::failing::{Failing, early_end, in_short};
 use crate::agent::host::AgentHost;
-use crate::agent::look::MemberId;
 use crate::agent::marker::Marker;
 use crate::agent::metrics::Measured;
 use crate::agent::snapshot::Taking;
@@ -41,7 +41,7 @@ pub(crate) struct Member {
     pub(crate) root: PathBuf,
     /// Its cache's id; empty before the first look.
     pub(crate) cache_id: String,
-    pub(crate) folder_seal: FolderSeal,
+    pub(crate) encrypted_folder: EncryptedFolder,
     /// The snapshot that is being taken of it.
     pub(crate) taking: Option<Taking>,
     /// How often it could not begin with the data of a snapshot.
@@ -74,7 +74,12 @@ impl Member {
     pub(crate) fn new(host: Arc<AgentHost>, id: MemberId) -> Member {
         let root = host.config.folder.join(id.folder());
         Member {
-            folder_seal: FolderSeal::new(&host.catalog, &host.lease, &host.config.node, &root),
+            encrypted_folder: EncryptedFolder::new(
+                &host.catalog,
+                &host.lease,
+                &host.config.node,
+                &root,
+            ),
             turns: host.turns.subscribe(),
             vigil: Vigil::default(),
             measured: Measured::default(),
@@ -101,7 +106,8 @@ impl Member {
     /// Takes note of an engine that has ended; says why, when it had only just started.
     pub(crate) fn notice_exit(&mut self) -> Option<String> {
         let engine = self.engine.as_ref()?;
-        let (exit, ran) = (engine.process().exit()?, engine.since.elapsed());
+        let exit = engine.process().exit()?;
+        let ran = engine.since.elapsed();
         tracing::warn!(member = %self.id.folder(), %exit, "an engine has ended");
         self.drop_engine();
         early_end(&exit, ran)
@@ -141,7 +147,7 @@ impl Member {
                 // It may have been fenced from its former primary.
                 redis.client().resume_writes().await?;
             }
-            self.vigil.look(info.replica.as_ref()).await;
+            self.vigil.poll(info.replica.as_ref()).await;
             engine.note_info(info, epoch, is_primary);
         }
         Ok(())

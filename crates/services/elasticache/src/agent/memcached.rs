@@ -44,7 +44,9 @@ impl Connection {
 
     /// The bytes of all pages, also of those whose items are gone, and the size class that has the most pages.
     async fn allocated(&mut self) -> io::Result<(u64, Option<String>)> {
-        let (mut line, mut bytes, mut largest) = (self.ask("stats slabs").await?, None, None);
+        let mut line = self.ask("stats slabs").await?;
+        let mut bytes = None;
+        let mut largest = None;
         while let Some((name, value)) = line
             .strip_prefix("STAT ")
             .and_then(|stat| stat.split_once(' '))
@@ -95,10 +97,8 @@ impl Connection {
 /// Reads `VA 5 f0 t60`: the size, the flags, and the Unix time of expiry or 0.
 fn read_value_line(line: &str) -> Option<(usize, &str, u64)> {
     let mut words = line.strip_prefix("VA ")?.split(' ');
-    let (size, flags) = (
-        words.next()?.parse().ok()?,
-        words.next()?.strip_prefix('f')?,
-    );
+    let size = words.next()?.parse().ok()?;
+    let flags = words.next()?.strip_prefix('f')?;
     let expires = match words.next()?.strip_prefix('t')? {
         "-1" => 0,
         seconds => UnixMillis::now().0 / 1_000 + seconds.parse::<u64>().ok()?,

@@ -34,7 +34,7 @@ pub(crate) fn host_memory() -> io::Result<HostMemory> {
 
 impl Member {
     /// Gives the engine of a serverless cache its next memory limit.
-    pub(crate) async fn tend_memory(
+    pub(crate) async fn reconcile_memory(
         &mut self,
         cache: &Stored<Cache>,
         shard: &Shard,

@@ -15,8 +15,8 @@ use quorate_metrics::{Recorder, Subject};
 use crate::agent::engine::{Engine, Server};
 use crate::agent::member::Member;
 use crate::agent::user_counts::{COMMAND_METRICS, OwnConnections, command_totals};
-use crate::catalogue::find_node_type;
 use crate::model::{Cache, CacheKind, Shard};
+use crate::offerings::find_node_type;
 
 /// Metrics that are one of an engine's own figures: name, unit, Redis' field and Memcached's.
 const LEVELS: [(&str, &str, &str); 6] = [
@@ -246,7 +246,8 @@ impl Member {
     }
 
     fn subjects(&self, Stored { id, record, .. }: &Stored<Cache>, shard: &Shard) -> Vec<Subject> {
-        let (all, number) = (Subject::new("AWS/ElastiCache"), self.id.member.0);
+        let all = Subject::new("AWS/ElastiCache");
+        let number = self.id.member.0;
         let (cluster, node) = match record.kind {
             _ if record.settings.serverless.is_some() => return vec![all.with("clusterId", id)],
             CacheKind::Memcached => (id.clone(), number),
@@ -259,14 +260,12 @@ impl Member {
         let cluster = all.with("CacheClusterId", &cluster);
         let mut subjects = vec![cluster.with("CacheNodeId", &format!("{node:04}")), cluster];
         if record.kind == CacheKind::ReplicationGroup {
-            let (group, role) = (
-                all.with("ReplicationGroupId", id),
-                if shard.primary == Some(self.id.member) {
-                    "Primary"
-                } else {
-                    "Replica"
-                },
-            );
+            let group = all.with("ReplicationGroupId", id);
+            let role = if shard.primary == Some(self.id.member) {
+                "Primary"
+            } else {
+                "Replica"
+            };
             subjects.extend([group.with("Role", role), group]);
         }
         subjects
@@ -344,7 +343,9 @@ impl Member {
 
 /// The time that a replica takes to get what its primary has now, up to a minute.
 async fn lag_s([primary, replica]: &[RedisClient; 2]) -> Result<f64, EngineError> {
-    let (written, began, mut lag_s) = (primary.info().await?.offset, Instant::now(), 0.0);
+    let written = primary.info().await?.offset;
+    let began = Instant::now();
+    let mut lag_s = 0.0;
     while lag_s < 60.0 && replica.info().await?.offset < written {
         tokio::time::sleep(LAG_POLL.max(began.elapsed() / 10)).await;
         lag_s = began.elapsed().as_secs_f64();

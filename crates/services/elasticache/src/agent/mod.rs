@@ -4,6 +4,7 @@
 //! Owns the engines of its node and their folders. Must not decide: `decide` says what is next, the agent does it and
 //! reports. Each step starts from what is on disk and in the catalog, so an agent that was killed goes on where it was.
 
+mod assignment;
 mod cluster;
 mod death;
 mod driver;
@@ -17,7 +18,6 @@ mod host_faults;
 mod in_sync;
 mod log_delivery;
 mod logins;
-mod look;
 mod loss;
 mod marker;
 mod member;
@@ -38,9 +38,9 @@ mod survey;
 mod user_counts;
 mod wanted;
 
+pub use assignment::member_folder;
 pub use host::{AgentConfig, AgentHost, Installs};
 pub use log_delivery::{CacheLog, CacheLogs};
-pub use look::member_folder;
 pub use run::run_agent;
 
 /// The account of clients that ask Sentinels where primaries and replicas are.

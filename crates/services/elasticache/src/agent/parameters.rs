@@ -8,9 +8,9 @@ use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, Server};
 use crate::agent::member::Member;
 use crate::agent::wanted;
-use crate::catalogue::Directive;
 use crate::events;
 use crate::model::{Cache, Member as MemberRecord, ParametersApplied, settings_digest};
+use crate::offerings::Directive;
 
 impl Member {
     /// Gives the engine the present settings and accounts. Returns a sentence about those that it refuses.
@@ -19,7 +19,8 @@ impl Member {
         stored: &Stored<Cache>,
         record: &MemberRecord,
     ) -> Result<Option<String>, StepError> {
-        let (view, cache) = (self.host.catalog.view(), &stored.record);
+        let view = self.host.catalog.view();
+        let cache = &stored.record;
         let Some(engine) = &mut self.engine else {
             return Ok(None);
         };

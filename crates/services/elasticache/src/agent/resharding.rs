@@ -25,7 +25,7 @@ const KEYED_SLOTS_MAX: usize = 32;
 /// Keys that are carried over at once: as long as that takes, neither engine serves anybody.
 const KEYS_MAX: u16 = 16;
 /// How old the look that found a slot empty may be: less than engines wait before they hold one another for gone.
-const LOOK_AGE_MAX: Duration = Duration::from_millis(700);
+const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 
 /// Slots of one step on Valkey. It waits for its replicas at each order, so many orders would not be answered in time. Version 9.1
 /// also stalls when it reads a pipeline of them in two pieces, so they must fit into one packet.
@@ -107,7 +107,7 @@ impl Member {
         let orphans: Vec<u16> = ours.iter().copied().filter(is_orphan).collect();
         let here = SlotOrder::Node(&own.id);
         target.client.set_slots(&orphans, here).await?;
-        let (empty, keyed) = step.look(&ours).await?;
+        let (empty, keyed) = step.inspect(&ours).await?;
         // First those with keys: one that was half over when its primary died serves nobody until it is done.
         for slot in keyed.into_iter().take(KEYED_SLOTS_MAX) {
             step.carry_over(slot).await?;
@@ -174,19 +174,19 @@ impl Move<'_> {
     /// meanwhile is left to the next step.
     async fn give_empty(&self, slots: &[u16]) -> Result<(), StepError> {
         self.open(slots).await?;
-        let looked = Instant::now();
-        let (empty, _) = self.look(slots).await?;
-        self.give(&empty, looked).await
+        let polled = Instant::now();
+        let (empty, _) = self.inspect(slots).await?;
+        self.give(&empty, polled).await
     }
 
     /// Carries a slot's keys over, and gives the slot to the other engine.
     async fn carry_over(&self, slot: u16) -> Result<(), StepError> {
         self.open(&[slot]).await?;
         loop {
-            let looked = Instant::now();
+            let polled = Instant::now();
             let keys = self.from.keys_in_slots(&[slot], KEYS_MAX).await?.concat();
             if keys.is_empty() {
-                return self.give(&[slot], looked).await;
+                return self.give(&[slot], polled).await;
             }
             self.from
                 .migrate(&keys, self.to.address, self.password)
@@ -195,27 +195,25 @@ impl Move<'_> {
     }
 
     /// Those of the slots that are empty here, and those that are not.
-    async fn look(&self, slots: &[u16]) -> Result<(Vec<u16>, Vec<u16>), StepError> {
+    async fn inspect(&self, slots: &[u16]) -> Result<(Vec<u16>, Vec<u16>), StepError> {
         let keys = self.from.keys_in_slots(slots, 1).await?;
-        let looked = slots.iter().zip(keys);
-        let (empty, keyed): (Vec<_>, Vec<_>) = looked.partition(|(_, keys)| keys.is_empty());
+        let polled = slots.iter().zip(keys);
+        let (empty, keyed): (Vec<_>, Vec<_>) = polled.partition(|(_, keys)| keys.is_empty());
         let numbers = |slots: Vec<(&u16, _)>| slots.into_iter().map(|(slot, _)| *slot).collect();
         Ok((numbers(empty), numbers(keyed)))
     }
 
     /// From now on nobody can put a key here that is not here already.
     async fn open(&self, slots: &[u16]) -> Result<(), StepError> {
-        let (importing, migrating) = (
-            SlotOrder::Importing(self.from_id),
-            SlotOrder::Migrating(self.to_id),
-        );
+        let importing = SlotOrder::Importing(self.from_id);
+        let migrating = SlotOrder::Migrating(self.to_id);
         self.to.client.set_slots(slots, importing).await?;
         Ok(self.from.set_slots(slots, migrating).await?)
     }
 
     /// Gives open slots that were empty when they were looked at.
-    async fn give(&self, slots: &[u16], looked: Instant) -> Result<(), StepError> {
-        if looked.elapsed() > LOOK_AGE_MAX {
+    async fn give(&self, slots: &[u16], polled: Instant) -> Result<(), StepError> {
+        if polled.elapsed() > POLL_AGE_MAX {
             return Err(StepError::Host(format!(
                 "checking {} slots took too long: the result may be stale",
                 slots.len()

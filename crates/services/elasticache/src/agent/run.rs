@@ -7,8 +7,8 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_control::{drive_all, key_of, register};
 
+use crate::agent::assignment::MemberId;
 use crate::agent::host::AgentHost;
-use crate::agent::look::MemberId;
 use crate::agent::member::Member;
 use crate::agent::sentinel::run_sentinels;
 use crate::model::Cache;

@@ -54,7 +54,8 @@ impl AgentHost {
         at: SocketAddr,
     ) -> Result<Option<Gone>, CatalogError> {
         // Both take their timeouts on a silent host, so they run together.
-        let (mut refusal, mut node) = (pin!(refuses(at)), pin!(self.node_answers(shard, at)));
+        let mut refusal = pin!(refuses(at));
+        let mut node = pin!(self.node_answers(shard, at));
         let (is_dead, is_there) = tokio::select! {
             is_dead = &mut refusal => (is_dead, is_dead || node.await?),
             is_there = &mut node => (refusal.await, is_there?),

@@ -32,7 +32,7 @@ const SAVE_MAX: Duration = Duration::from_secs(3_600);
 const FIT_MAX: Duration = Duration::from_secs(60);
 /// How long a server may seem to do nothing after it has taken the order.
 const IDLE_MAX: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// Why an attempt failed.
 #[derive(Debug, thiserror::Error)]
@@ -170,7 +170,8 @@ impl Member {
         taking: &Taking,
         result: Result<ObjectInfo, TakeError>,
     ) -> Result<(), StepError> {
-        let (number, member) = (self.id.shard, self.id.member);
+        let number = self.id.shard;
+        let member = self.id.member;
         let outcome = result.map_err(|e| e.to_string());
         tracing::info!(snapshot = %taking.name, member = %self.id.folder(), ?outcome, "an attempt at a snapshot has ended");
         let from = shard.members.get(&member).map(|record| {
@@ -191,7 +192,8 @@ impl Member {
             };
             match &outcome {
                 Ok(info) => {
-                    let (slots, object) = (shard.slots.clone(), taking.object.clone());
+                    let slots = shard.slots.clone();
+                    let object = taking.object.clone();
                     snapshot
                         .shards
                         .push((number, slots, object, info.size_bytes));
@@ -277,7 +279,7 @@ impl Server {
             } else if idle_since.elapsed() > IDLE_MAX {
                 return Err(TakeError::Late(IDLE_MAX));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         pin(&self.rdb, &self.link)?;
         // A process that came in between may have put down less.
@@ -307,7 +309,7 @@ impl Server {
                     Err(e) => return Err(e.into()),
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 }

@@ -22,13 +22,13 @@ use crate::agent::member::Member;
 use crate::agent::memory::MemoryNotes;
 use crate::agent::restore::begins_with;
 use crate::agent::{memcached, wanted};
-use crate::catalogue::Directive;
 use crate::decide::cluster::bus_port;
 use crate::decide::whole::starts_whole;
 use crate::events;
 use crate::model::{
     Cache, CacheKind, Durability, Engine as EngineKind, EngineState, Member as MemberRecord, Shard,
 };
+use crate::offerings::Directive;
 
 /// How long an engine may take to load its data and answer.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
@@ -218,7 +218,7 @@ impl Member {
 
     /// Makes the folder; says where the engine listens, for the life of the member.
     fn settle(&self, record: &MemberRecord, cluster_mode: bool) -> Result<SocketAddr, StepError> {
-        self.folder_seal.make()?;
+        self.encrypted_folder.make()?;
         self.paths()?.prepare(&self.host.account)?;
         let port = match Marker::read(&self.root)? {
             Some(marker) if marker.incarnation == record.incarnation => marker.port,

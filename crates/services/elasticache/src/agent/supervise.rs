@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use quorate_control::{Progress, Stored};
 
-use crate::agent::cluster::Tended;
+use crate::agent::cluster::Reconciled;
 use crate::agent::driver::StepError;
 use crate::agent::engine::{Engine, PRIORITY, Server, priority};
 use crate::agent::marker::Marker;
@@ -35,7 +35,7 @@ impl Member {
             }
         }
         self.note_running();
-        self.tend_front(cache).await?;
+        self.reconcile_listeners(cache).await?;
         if let Some(engine) = self
             .engine
             .as_ref()
@@ -46,13 +46,13 @@ impl Member {
         }
         let mut joins = false;
         if cache.record.settings.cluster_mode {
-            let tended = self.tend_cluster(cache, shard).await?;
+            let reconciled = self.reconcile_cluster(cache, shard).await?;
             self.allow_votes(cache, shard).await?;
             self.keep_in_sync(cache, shard).await?;
-            match tended {
-                Tended::Busy => return Ok(Progress::Done),
-                Tended::Joins => joins = true,
-                Tended::Formed => {}
+            match reconciled {
+                Reconciled::Busy => return Ok(Progress::Done),
+                Reconciled::Joins => joins = true,
+                Reconciled::Formed => {}
             }
         } else {
             let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
@@ -68,7 +68,7 @@ impl Member {
         }
         self.take_snapshot(cache, shard).await?;
         self.share_budget(&cache.record, shard)?;
-        self.tend_memory(cache, shard).await?;
+        self.reconcile_memory(cache, shard).await?;
         let detail = self.apply(cache, record).await?;
         let state = match self.engine.as_ref().and_then(|e| e.info.as_ref()) {
             _ if joins => EngineState::Starting,

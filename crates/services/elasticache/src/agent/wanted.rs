@@ -7,9 +7,9 @@ use quorate_control::{CatalogError, View};
 use quorate_engines::redis::{Accounts, ClientUser};
 
 use crate::agent::logins::{digest, iam_password};
-use crate::catalogue::{Directive, effective_parameters, find_node_type};
-use crate::catalogue::{blocked_commands, parameters_without_effect, serverless_parameters};
 use crate::model::{Auth, Cache, EngineVersion, ParameterGroup, TokenHash, User, UserGroup};
+use crate::offerings::{Directive, effective_parameters, find_node_type};
+use crate::offerings::{blocked_commands, parameters_without_effect, serverless_parameters};
 
 /// The rights of the user `default` where no others are set.
 const EVERYTHING: &str = "~* &* +@all";

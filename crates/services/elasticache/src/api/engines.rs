@@ -8,12 +8,12 @@ use quorate_wire::page::PageRequest;
 use quorate_wire::xml::Element;
 
 use crate::api::{Context, ElastiCacheError, Reply, Result};
-use crate::catalogue::{
+use crate::decide::memory::capacity_of;
+use crate::model::{Engine, Host, Settings};
+use crate::offerings::{
     AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, reads_data_of,
     stands_for, version_asked, version_key,
 };
-use crate::decide::memory::capacity_of;
-use crate::model::{Engine, Host, Settings};
 
 /// Sentinels agree by a majority of three, or by both of two.
 const SENTINEL_ZONES_MIN: usize = 2;

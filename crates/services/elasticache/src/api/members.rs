@@ -5,8 +5,8 @@ use quorate_wire::members::{
     Row, Table, acted, any, checked, flag, list, moot, number, only, recorded, refused, text, words,
 };
 
-use crate::catalogue::find_node_type;
 use crate::model::{CacheKind, PendingChanges, Settings};
+use crate::offerings::find_node_type;
 
 const PAGE: &str = "Marker MaxRecords";
 

@@ -16,9 +16,9 @@ mod model;
 mod node_type;
 mod notification;
 mod parameter_group;
+mod permissions;
 mod region;
 mod replication_group;
-mod rights;
 mod rules;
 mod serverless;
 mod service;
@@ -34,6 +34,6 @@ use context::Context;
 use error::{Reply, Result, invalid, refused};
 
 pub use error::{ElastiCacheError, Kind};
+pub use permissions::complete;
 pub use region::ElastiCacheRegion;
-pub use rights::complete;
 pub use service::{ElastiCacheApi, ElastiCacheService};

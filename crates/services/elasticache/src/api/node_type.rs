@@ -4,7 +4,7 @@ use quorate_wire::xml::Element;
 
 use crate::api::cache::Caches;
 use crate::api::{Context, Reply, refused};
-use crate::catalogue::{find_node_type, node_types};
+use crate::offerings::{find_node_type, node_types};
 
 /// `ListAllowedNodeTypeModifications`: every other node type, by whether it has more memory.
 pub(crate) async fn list_allowed(context: &Context<'_>) -> Reply {

@@ -14,8 +14,8 @@ use quorate_wire::xml::Element;
 use crate::api::cache::Caches;
 use crate::api::engines::Engines;
 use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused};
-use crate::catalogue::{Parameter, find_parameter, parameters_of};
 use crate::model::{Cache, Member, MemberState, ParameterGroup, settings_digest};
+use crate::offerings::{Parameter, find_parameter, parameters_of};
 
 /// How many parameters one call may change.
 const PARAMETERS_MAX: usize = 20;

@@ -3,11 +3,11 @@
 use http::StatusCode;
 use quorate_base::RegionName;
 use quorate_wire::access::{Depth, Need};
-use quorate_wire::query_service::{Asked, QueryApi, QueryService};
+use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
 
 use crate::api::dispatch::dispatch;
 use crate::api::region::ElastiCacheRegion;
-use crate::api::{Context, ElastiCacheError, Reply, rights};
+use crate::api::{Context, ElastiCacheError, Reply, permissions};
 
 /// ElastiCache, in all regions that a gateway serves.
 pub type ElastiCacheService = QueryService<ElastiCacheApi>;
@@ -26,15 +26,15 @@ impl QueryApi for ElastiCacheApi {
         &region.name
     }
 
-    async fn perform(asked: Asked<'_, ElastiCacheRegion>) -> Reply {
+    async fn perform(asked: QueryCall<'_, ElastiCacheRegion>) -> Reply {
         dispatch(asked.action, &context(asked)).await
     }
 
     async fn needs(
-        asked: Asked<'_, ElastiCacheRegion>,
+        asked: QueryCall<'_, ElastiCacheRegion>,
         depth: Depth,
     ) -> Result<Vec<Need>, ElastiCacheError> {
-        rights::needs(&context(asked), depth).await
+        permissions::needs(&context(asked), depth).await
     }
 
     fn wire(error: &ElastiCacheError) -> (StatusCode, &'static str) {
@@ -42,7 +42,7 @@ impl QueryApi for ElastiCacheApi {
     }
 }
 
-fn context(asked: Asked<'_, ElastiCacheRegion>) -> Context<'_> {
+fn context(asked: QueryCall<'_, ElastiCacheRegion>) -> Context<'_> {
     Context {
         region: asked.region,
         account: asked.account,

@@ -148,10 +148,8 @@ async fn of_cache(context: &Context<'_>, kind: Kind, id: &str, edit: Edit<'_>) -
 
 /// Applies a request about a group to those members that have tags of their own.
 fn pass_on(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
-    let (added, removed) = (
-        read_tags(&context.params)?,
-        context.params.list("TagKeys", "member"),
-    );
+    let added = read_tags(&context.params)?;
+    let removed = context.params.list("TagKeys", "member");
     let members = cache
         .topology
         .shards

@@ -11,8 +11,8 @@ use crate::controller::world::World;
 use crate::model::Cache;
 
 /// Longest time between two looks while there are caches, and while there is none.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-const IDLE_LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_millis(250);
+const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 
 /// Decides about caches.
 pub struct CacheController {
@@ -38,7 +38,7 @@ impl Controller for CacheController {
         if self.idle {
             return Ok(Vec::new());
         }
-        let world = World::look(view, roster, &self.config)?;
+        let world = World::poll(view, roster, &self.config)?;
         plan_caches(view, &world, world.caches.iter())
     }
 
@@ -48,7 +48,7 @@ impl Controller for CacheController {
         roster: Roster,
         changed: &ChangedKeys,
     ) -> Result<Vec<Plan>, CatalogError> {
-        let world = World::look(view, roster, &self.config)?;
+        let world = World::poll(view, roster, &self.config)?;
         plan_caches(view, &world, world.caches.among(changed))
     }
 
@@ -58,9 +58,9 @@ impl Controller for CacheController {
 
     fn rest(&self) -> Duration {
         if self.idle {
-            IDLE_LOOK_EVERY
+            IDLE_POLL_EVERY
         } else {
-            LOOK_EVERY
+            POLL_EVERY
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::decide::daily::{Upkeep, decide_upkeep, is_last_backup};
 use crate::events::tell_of_snapshot;
 use crate::model::{Cache, Snapshot, SnapshotStatus};
 
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_secs(5);
 /// Times that a copy is begun before it has failed.
 const COPIES_MAX: u32 = 5;
 
@@ -34,37 +34,37 @@ enum UpkeepError {
 
 /// Looks after the snapshots whenever this node's voter leads the catalog; until the future is dropped.
 pub async fn run_snapshot_upkeep(replica: Arc<Replica>, archive: Option<Archive>) {
-    let mut keeper = Keeper {
+    let mut maintenance = Maintenance {
         replica,
         archive,
         failures: BTreeMap::new(),
     };
-    let mut bell = keeper
+    let mut bell = maintenance
         .replica
         .catalog()
         .view()
         .watch(&[key_of::<Snapshot>(""), key_of::<Cache>("")]);
     loop {
         bell.mark_unchanged();
-        if let Err(e) = keeper.look().await {
+        if let Err(e) = maintenance.poll().await {
             tracing::debug!(error = %e, "the maintenance of snapshots failed");
         }
         tokio::select! {
-            _ = bell.changed(), if keeper.failures.is_empty() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            _ = bell.changed(), if maintenance.failures.is_empty() => {}
+            () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }
 }
 
-struct Keeper {
+struct Maintenance {
     replica: Arc<Replica>,
     archive: Option<Archive>,
     /// How often work on a snapshot has failed, since this voter leads.
     failures: BTreeMap<String, u32>,
 }
 
-impl Keeper {
-    async fn look(&mut self) -> Result<(), CatalogError> {
+impl Maintenance {
+    async fn poll(&mut self) -> Result<(), CatalogError> {
         let Ok(sessions) = self.replica.sessions() else {
             self.failures.clear();
             return Ok(());
@@ -174,10 +174,8 @@ impl Keeper {
 
     /// Returns the sentence of an event. A failure is final: most are a missing bucket or missing rights.
     async fn export(&self, snapshot: &Stored<Snapshot>) -> String {
-        let (name, bucket) = (
-            &snapshot.id,
-            snapshot.record.export_to.as_deref().unwrap_or_default(),
-        );
+        let name = &snapshot.id;
+        let bucket = snapshot.record.export_to.as_deref().unwrap_or_default();
         let exporting = async {
             for (shard, _, object, _) in &snapshot.record.shards {
                 let key = format!("{name}-{:04}.rdb", shard.0);

@@ -29,7 +29,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn look(
+    pub(crate) fn poll(
         view: &View,
         roster: Roster,
         config: &ControllerConfig,
@@ -67,7 +67,8 @@ impl World {
     pub(crate) fn reports(&self, cache: &Cache, number: ShardNumber) -> Reports {
         let shard = cache.topology.shards.get(&number);
         let members = shard.into_iter().flat_map(|shard| &shard.members);
-        let (mut reports, mut all_heard) = (Reports::new(), true);
+        let mut reports = Reports::new();
+        let mut all_heard = true;
         for (member, record) in members {
             let is_alive = record.node.iter().any(|node| self.roster.is_alive(node));
             let is_replica = shard.is_some_and(|shard| shard.primary != Some(*member));

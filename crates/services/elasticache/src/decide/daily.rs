@@ -240,7 +240,8 @@ mod tests {
             |cache: Option<&Cache>| decide_upkeep("s", &snapshot, cache, false, UnixMillis(0));
         assert_eq!(upkeep(Some(&cache)), Upkeep::Abandon);
         assert_eq!(upkeep(None), Upkeep::Abandon);
-        let (name, member) = (String::from("s"), None);
+        let name = String::from("s");
+        let member = None;
         cache.orders.push(Order::Snapshot { name, member });
         assert_eq!(upkeep(Some(&cache)), Upkeep::Keep);
         cache.orders.clear();

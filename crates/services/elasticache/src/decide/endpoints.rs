@@ -96,7 +96,8 @@ pub fn decide_endpoints(
     let main_id = main_endpoint_id(id);
     let main = main_endpoint(cache, sights, present.get(&main_id), gateway);
     // Clients of Memcached may ask any node for the others.
-    let (protocol, cluster) = (main.protocol, main.cluster.clone());
+    let protocol = main.protocol;
+    let cluster = main.cluster.clone();
     wanted.insert(main_id, main);
     if let Some(at) = cache.reader {
         let reader_id = reader_endpoint_id(id);

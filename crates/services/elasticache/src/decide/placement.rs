@@ -35,7 +35,8 @@ pub fn decide_placement(
         let own = facts.node.zone();
         let wanted = zone.is_some_and(|zone| *zone == own);
         let count = |zones: &[ZoneName]| zones.iter().filter(|zone| **zone == own).count();
-        let (beside, leading) = (count(beside), count(leading));
+        let beside = count(beside);
+        let leading = count(leading);
         let node = facts.node.clone();
         (
             Reverse(wanted),

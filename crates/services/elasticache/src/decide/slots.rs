@@ -24,7 +24,8 @@ pub fn decide_slots(
     }
     // Who has most keeps the odd one.
     staying.sort_by_key(|number| (Reverse(has[number].len()), *number));
-    let (even, odd) = (total / staying.len(), total % staying.len());
+    let even = total / staying.len();
+    let odd = total % staying.len();
     let quota: BTreeMap<ShardNumber, usize> = staying
         .iter()
         .enumerate()

@@ -149,7 +149,8 @@ pub fn decide_source<'a>(
     number: ShardNumber,
     snapshot: &'a Snapshot,
 ) -> Result<Option<(&'a str, u64)>, String> {
-    let (shards, taken) = (&cache.topology.shards, snapshot.shards.len());
+    let shards = &cache.topology.shards;
+    let taken = snapshot.shards.len();
     if taken == 0 || shards.len() < taken {
         return Err(format!(
             "the cache has {} shards, but the snapshot has {taken}",

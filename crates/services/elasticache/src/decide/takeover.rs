@@ -199,7 +199,8 @@ mod tests {
     #[test]
     fn a_durable_shard_is_taken_over_by_a_replica_in_sync_and_for_good() {
         let mut topology = fixture::cache(3).topology;
-        let (shard, second) = (ShardNumber(1), MemberNumber(2));
+        let shard = ShardNumber(1);
+        let second = MemberNumber(2);
         let mut reports = Reports::from([
             (second, replica(10, false, true, true)),
             (MemberNumber(3), replica(99, false, true, true)),

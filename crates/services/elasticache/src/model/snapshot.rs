@@ -70,7 +70,8 @@ impl Snapshot {
     /// The object of one shard.
     #[must_use]
     pub fn object(&self, name: &str, shard: ShardNumber, attempt: u32) -> String {
-        let (folder, millis) = (self.folder(name), self.created_at.0);
+        let folder = self.folder(name);
+        let millis = self.created_at.0;
         format!("{folder}/{millis}/{:04}-{attempt}.rdb", shard.0)
     }
 }

@@ -150,7 +150,8 @@ pub(super) fn replicate(
         let Ok([server, source]) = all.get_disjoint_mut([own, primary]) else {
             continue;
         };
-        let (server, source) = (server.as_mut(), source.as_mut());
+        let server = server.as_mut();
+        let source = source.as_mut();
         let able = source.runs && (source.follows.is_none() || source.linked);
         if !(server.runs && able && is_reached && reached[primary]) {
             let broke = server.linked.then_some(now);

@@ -23,7 +23,9 @@ fn number(name: &str) -> Option<u64> {
 /// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` tells the story of one; `SEEDS=n` runs more. Answers how
 /// many changes of primary there were without an election.
 fn keeps_its_promises(run: impl Fn(u64) -> Ran) -> u64 {
-    let (mut confirmed, mut changes, mut unelected) = (0, 0, 0);
+    let mut confirmed = 0;
+    let mut changes = 0;
+    let mut unelected = 0;
     let seeds = match number("SEED") {
         Some(seed) => seed..=seed,
         None => 0..=number("SEEDS").unwrap_or(SEEDS) - 1,

@@ -72,10 +72,8 @@ pub(super) fn play(mut world: impl World) -> Ran {
         leads = well_led(&world);
     }
     let changes = world.shard().epoch.0 - 1;
-    let (state, log) = (
-        format!("{:?}", world.shard()),
-        leads.map(|leads| world.data(leads).log.clone()),
-    );
+    let state = format!("{:?}", world.shard());
+    let log = leads.map(|leads| world.data(leads).log.clone());
     let ledger = world.ledger();
     let breach = match log {
         None => Some(format!("stuck: {state}")),

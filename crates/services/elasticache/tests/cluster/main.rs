@@ -63,7 +63,8 @@ fn main() -> ExitCode {
 }
 
 fn cli(at: SocketAddr, args: &[&str]) -> String {
-    let (ip, port) = (at.ip().to_string(), at.port().to_string());
+    let ip = at.ip().to_string();
+    let port = at.port().to_string();
     let mut command = Command::new("redis-cli");
     command.args(["-c", "-h", &ip, "-p", &port]).args(args);
     let output = command.output().unwrap();
@@ -131,7 +132,8 @@ async fn three_shards_form_and_elect() {
         .address
         .unwrap();
     for at in 0..60 {
-        let (key, value) = (format!("key-{at}"), format!("value-{at}"));
+        let key = format!("key-{at}");
+        let value = format!("value-{at}");
         assert_eq!(cli(any, &["SET", &key, &value]), "OK");
     }
     for (number, shard) in &region.cache().topology.shards {
@@ -142,7 +144,8 @@ async fn three_shards_form_and_elect() {
     let mut client = region.client();
     kill_and_wait(&region, ShardNumber(2), &mut client).await;
     for at in 0..60 {
-        let (key, value) = (format!("key-{at}"), format!("value-{at}"));
+        let key = format!("key-{at}");
+        let value = format!("value-{at}");
         assert_eq!(client.get(&key).await, Some(value));
     }
     members_restart_and_replicas_come_and_go(&region).await;

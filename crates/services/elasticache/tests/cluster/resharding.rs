@@ -205,7 +205,8 @@ pub(crate) async fn shards_come_and_go_under_writes() {
 /// Writes one key after another, each a counter; each must be what was acknowledged last.
 async fn write_on(mut client: ClusterClient, stop: CancellationToken) -> (u64, Duration) {
     const COUNTERS: u64 = 500;
-    let (mut writes, mut longest) = (0, Duration::ZERO);
+    let mut writes = 0;
+    let mut longest = Duration::ZERO;
     while !stop.is_cancelled() {
         let key = format!("counter-{}", writes % COUNTERS);
         let round = writes / COUNTERS;

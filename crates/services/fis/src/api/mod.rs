@@ -3,8 +3,8 @@
 mod experiments;
 mod model;
 mod offers;
+mod permissions;
 mod request;
-mod rights;
 mod routes;
 mod service;
 mod tagging;

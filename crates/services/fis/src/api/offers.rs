@@ -4,10 +4,10 @@ use quorate_wire::frame::Refusal;
 use serde_json::{Value, json};
 
 use crate::api::request::{Request, with};
-use crate::catalogue::{self, ACTIONS, Offer, Parameter, RESOURCE_TYPES, ResourceType, listed};
+use crate::offerings::{self, ACTIONS, Offer, Parameter, RESOURCE_TYPES, ResourceType, listed};
 
 pub(super) fn action(request: &Request<'_>) -> Result<Value, Refusal> {
-    let offer = catalogue::offer(request.name());
+    let offer = offerings::offer(request.name());
     let offer = offer.ok_or_else(|| not_offered(request, ACTIONS.iter().map(|offer| offer.id)))?;
     Ok(json!({ "action": with(of_action(request, offer), parameters(offer.parameters)) }))
 }
@@ -18,7 +18,7 @@ pub(super) fn actions(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 pub(super) fn resource_type(request: &Request<'_>) -> Result<Value, Refusal> {
-    let known = catalogue::resource_type(request.name());
+    let known = offerings::resource_type(request.name());
     let known = known.ok_or_else(|| not_offered(request, RESOURCE_TYPES.iter().map(|t| t.name)))?;
     Ok(json!({ "targetResourceType": with(of_type(known), parameters(known.parameters)) }))
 }

@@ -13,7 +13,7 @@ use quorate_wire::service::Call;
 
 use crate::api::model::{Input, Op};
 use crate::api::request::Request;
-use crate::api::{experiments, offers, rights, tagging, templates};
+use crate::api::{experiments, offers, permissions, tagging, templates};
 use crate::region::FisRegion;
 use crate::run::sweep;
 
@@ -84,7 +84,7 @@ impl Api for FisService {
     }
 
     async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
-        rights::needs(&self.read(parsed)?).await
+        permissions::needs(&self.read(parsed)?).await
     }
 
     async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {

@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 use quorate_base::UnixMillis;
 
 use crate::alarms::alarm_state;
-use crate::catalogue::{self, Deed};
 use crate::experiment::{Experiment, Progress, Resolved, Status};
+use crate::offerings::{self, Deed};
 use crate::run::runner::Runner;
 use crate::targets::Apis;
 use crate::template::Action;
@@ -18,8 +18,8 @@ use crate::verdict::{Finding, Watch};
 use crate::world::{Hold, Kind, Sight, Trouble};
 
 /// Time between two looks while a failover is likely or under way, and otherwise.
-const LOOK_OFTEN: Duration = Duration::from_millis(100);
-const LOOK_SELDOM: Duration = Duration::from_millis(500);
+const POLL_OFTEN: Duration = Duration::from_millis(100);
+const POLL_SELDOM: Duration = Duration::from_millis(500);
 /// A failover is likely for so long after a fault began.
 const EVENTFUL: Duration = Duration::from_secs(15);
 /// Longest wait for a resource to recover; shorter once somebody waits for the experiment to stop.
@@ -60,7 +60,7 @@ impl Performance<'_> {
     pub(super) async fn run(self) -> Result<Progress, Trouble> {
         let resources = self.experiment.resources_of(self.name);
         let has_resources = self.action().targets.is_empty() || !resources.is_empty();
-        let outcome = match catalogue::offer(&self.action().action_id) {
+        let outcome = match offerings::offer(&self.action().action_id) {
             _ if self.experiment.is_preview => {
                 Outcome::new(Status::Skipped, "The actionsMode is skip-all.")
             }
@@ -157,18 +157,19 @@ impl Performance<'_> {
                 return Ok(Err(why));
             }
         };
-        let (mut watch, began) = (Watch::new(before), Instant::now());
+        let mut watch = Watch::new(before);
+        let began = Instant::now();
         let mut is_there = true;
         if let Some(hold) = &hold {
             while is_there && began.elapsed() < hold.duration && !self.halt.is_cancelled() {
-                is_there = self.look(resource, &mut watch, began).await;
+                is_there = self.poll(resource, &mut watch, began).await;
             }
             world.undo(hold).await?;
         }
         watch.end_fault(millis(began));
         let ended = Instant::now();
         while is_there && !watch.is_back() && ended.elapsed() < self.patience() {
-            is_there = self.look(resource, &mut watch, began).await;
+            is_there = self.poll(resource, &mut watch, began).await;
         }
         let must_fail_over = deed == Deed::Failover || self.action().forces_failover();
         let mut finding = watch.finding(&resource.id, must_fail_over);
@@ -186,8 +187,9 @@ impl Performance<'_> {
         resource: &Resolved,
         hold: Option<&Hold>,
     ) -> Result<(Sight, String), Trouble> {
-        let (world, id) = (&self.runner.region.world, resource.id.as_str());
-        let before = world.look(resource.kind, id).await?;
+        let world = &self.runner.region.world;
+        let id = resource.id.as_str();
+        let before = world.poll(resource.kind, id).await?;
         let before = before.ok_or_else(|| Trouble(String::from("It does not exist any more.")))?;
         if let Some(hold) = hold {
             return Ok((before, world.inject(hold).await?));
@@ -204,13 +206,13 @@ impl Performance<'_> {
     }
 
     /// Takes the next look. False when the resource is gone.
-    async fn look(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
+    async fn poll(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
         // A look at a table asks every node of each of its regions.
         let is_cheap = resource.kind != Kind::GlobalTable;
         let is_often = is_cheap && (watch.lacks_writer() || began.elapsed() < EVENTFUL);
-        tokio::time::sleep(if is_often { LOOK_OFTEN } else { LOOK_SELDOM }).await;
+        tokio::time::sleep(if is_often { POLL_OFTEN } else { POLL_SELDOM }).await;
         let world = &self.runner.region.world;
-        let sight = match world.look(resource.kind, &resource.id).await {
+        let sight = match world.poll(resource.kind, &resource.id).await {
             Ok(None) => return false,
             Ok(sight) => sight,
             Err(error) => {

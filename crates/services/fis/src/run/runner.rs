@@ -86,7 +86,8 @@ impl Runner<'_> {
         experiment: &Experiment,
     ) -> Result<(Status, String), Trouble> {
         let halt = CancellationToken::new();
-        let (mut begun, mut ended) = (BTreeSet::new(), BTreeSet::new());
+        let mut begun = BTreeSet::new();
+        let mut ended = BTreeSet::new();
         let mut running = FuturesUnordered::new();
         let mut outcome = None;
         loop {

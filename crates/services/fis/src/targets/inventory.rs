@@ -36,7 +36,8 @@ impl Apis<'_> {
 
     /// The items of all pages of `Describe{item}s`.
     async fn describe(&self, api: QueryApi, item: &str) -> Result<Vec<Value>, Refused> {
-        let (action, path) = (format!("Describe{item}s"), format!("{item}s.{item}"));
+        let action = format!("Describe{item}s");
+        let path = format!("{item}s.{item}");
         let mut page = self.client().query(api, &action, &[]).await?;
         let mut items = Vec::new();
         loop {
@@ -114,7 +115,8 @@ impl Apis<'_> {
     }
 
     async fn global_tables(&self) -> Result<Vec<Candidate>, Refused> {
-        let (mut tables, mut asked) = (Vec::new(), json!({}));
+        let mut tables = Vec::new();
+        let mut asked = json!({});
         loop {
             let page = self.client().dynamodb("ListTables", asked).await?;
             for name in texts(&page, "TableNames") {
@@ -142,7 +144,8 @@ impl Apis<'_> {
             return Ok(None);
         }
         let arn = text(&described, "TableArn");
-        let (mut all, mut asked) = (TagMap::new(), json!({ "ResourceArn": arn }));
+        let mut all = TagMap::new();
+        let mut asked = json!({ "ResourceArn": arn });
         loop {
             let page = self
                 .client()

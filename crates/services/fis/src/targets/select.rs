@@ -9,8 +9,8 @@ use quorate_base::ZoneName;
 
 use quorate_wire::client::texts;
 
-use crate::catalogue::{self, ResourceType, listed};
 use crate::experiment::Resolved;
+use crate::offerings::{self, ResourceType, listed};
 use crate::targets::apis::Apis;
 use crate::targets::inventory::Candidate;
 use crate::template::{Plan, Selection, Target};
@@ -33,7 +33,7 @@ pub(crate) async fn resolve(
             continue;
         }
         let of_target = |why: String| Trouble(format!("The target {name} {why}"));
-        let (found, why_empty) = match catalogue::resource_type(&target.resource_type) {
+        let (found, why_empty) = match offerings::resource_type(&target.resource_type) {
             Some(known) => {
                 let mut all = apis.candidates(known.kind).await?;
                 all.shuffle(&mut rand::rng());
@@ -58,7 +58,7 @@ pub(crate) async fn resolve(
 
 /// The ARNs of all resources that a target's tags and filters choose at present, in any zone and number.
 pub(crate) async fn reachable(apis: &Apis<'_>, target: &Target) -> Result<Vec<String>, Refused> {
-    let Some(known) = catalogue::resource_type(&target.resource_type) else {
+    let Some(known) = offerings::resource_type(&target.resource_type) else {
         return Ok(Vec::new());
     };
     let all = apis.candidates(known.kind).await?.into_iter();
@@ -187,7 +187,7 @@ mod tests {
             candidate("r", "y", "b", "postgres"),
         ];
         let zones = ["us-east-1a", "us-east-1b"].map(|zone| zone.parse().unwrap());
-        let known = catalogue::resource_type("aws:rds:db").unwrap();
+        let known = offerings::resource_type("aws:rds:db").unwrap();
         let target = serde_json::from_value(target).unwrap();
         let found = select(&target, known, &all, &zones)?;
         Ok(found.iter().map(|resource| resource.id.as_str()).collect())

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_wire::frame::{Refusal, require};
 
 use crate::alarms::alarm_name;
-use crate::catalogue::{self, ACTIONS, Parameter, RESOURCE_TYPES, is_foreign, listed};
+use crate::offerings::{self, ACTIONS, Parameter, RESOURCE_TYPES, is_foreign, listed};
 use crate::template::record::{Action, Plan, Target};
 
 /// AWS's quotas.
@@ -88,7 +88,7 @@ impl Plan {
             types.insert(key.as_str(), found.resource_type.as_str());
         }
         let id = &action.action_id;
-        let Some(offer) = catalogue::offer(id) else {
+        let Some(offer) = offerings::offer(id) else {
             // Its targets resolve to nothing, so it is skipped or fails as AWS's would without resources.
             let is_idle = !types.is_empty() && types.values().all(|name| is_foreign(name));
             return require(is_foreign(id) && is_idle, || {
@@ -96,7 +96,7 @@ impl Plan {
                 format!("The action {name} has the actionId {id}. Quorate offers {offered}.")
             });
         };
-        let kind = |name: &str| catalogue::resource_type(name).map(|known| known.kind);
+        let kind = |name: &str| offerings::resource_type(name).map(|known| known.kind);
         let given = types.iter().map(|(key, name)| (*key, kind(name)));
         let wanted = offer.target.map(|(key, name)| (key, kind(name)));
         require(given.eq(wanted), || match offer.target {
@@ -166,17 +166,15 @@ fn check_target(name: &str, target: &Target) -> Result<(), Refusal> {
     if is_foreign(&target.resource_type) {
         return Ok(());
     }
-    let known = catalogue::resource_type(&target.resource_type).ok_or_else(|| {
+    let known = offerings::resource_type(&target.resource_type).ok_or_else(|| {
         Refusal::Invalid(format!(
             "The target {name} has the resourceType {}. Quorate offers {}.",
             target.resource_type,
             listed(RESOURCE_TYPES.iter().map(|known| known.name))
         ))
     })?;
-    let (by_arn, by_tag) = (
-        !target.resource_arns.is_empty(),
-        !target.resource_tags.is_empty(),
-    );
+    let by_arn = !target.resource_arns.is_empty();
+    let by_tag = !target.resource_tags.is_empty();
     require(!(by_arn && by_tag), || {
         format!("The target {name} may have resourceArns or resourceTags, but not both.")
     })?;

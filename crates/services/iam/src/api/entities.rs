@@ -19,7 +19,8 @@ fn tag_member((key, value): (&String, &String)) -> Element {
 }
 
 fn shape(element: &'static str, entity: &Entity, account: &Account) -> Element {
-    let (words, arn) = (entity.kind.words(), entity.arn());
+    let words = entity.kind.words();
+    let arn = entity.arn();
     let boundary = |arn| {
         Element::new("PermissionsBoundary")
             .field("PermissionsBoundaryType", "Policy")
@@ -97,7 +98,8 @@ fn read_settings(request: &Request<'_>, entity: &mut Entity) -> Result<()> {
 }
 
 pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (kind, input) = (request.kind, request.input);
+    let kind = request.kind;
+    let input = request.input;
     let mut entity = Entity::new(
         kind,
         request.caller.account.as_str(),
@@ -134,7 +136,7 @@ pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
 }
 
 pub(super) fn get(request: &Request<'_>, account: &mut Account) -> Reply {
-    let caller = &request.caller.rights;
+    let caller = &request.caller.permissions;
     if request.kind == Kind::User && request.name().is_err() && caller.is_root() {
         return Ok(vec![
             Element::new("User")
@@ -162,10 +164,9 @@ fn is_attached(policy: &Entity, account: &Account) -> bool {
 
 pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
     let input = request.input;
-    let (scope, only_attached) = (
-        input.scope.non_empty().unwrap_or("All"),
-        input.only_attached.is_true() || input.policy_usage_filter.non_empty().is_some(),
-    );
+    let scope = input.scope.non_empty().unwrap_or("All");
+    let only_attached =
+        input.only_attached.is_true() || input.policy_usage_filter.non_empty().is_some();
     page_of(request, account, request.kind, |it| {
         it.path
             .starts_with(input.path_prefix.non_empty().unwrap_or("/"))

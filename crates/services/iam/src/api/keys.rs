@@ -40,10 +40,8 @@ pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
 }
 
 pub(super) fn update(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (id, status) = (
-        request.input.access_key_id.required_text()?,
-        request.input.status.required_text()?,
-    );
+    let id = request.input.access_key_id.required_text()?;
+    let status = request.input.status.required_text()?;
     require(
         ["Active", "Inactive"].contains(&status),
         "Status must be Active or Inactive.",

@@ -52,10 +52,8 @@ pub(super) fn put_inline(request: &Request<'_>, account: &mut Account) -> Reply 
 }
 
 pub(super) fn get_inline(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (entity, name) = (
-        request.entity(account)?,
-        request.input.policy_name.required_text()?,
-    );
+    let entity = request.entity(account)?;
+    let name = request.input.policy_name.required_text()?;
     let document = entity.inline.get(name).ok_or_else(|| missing(name))?;
     Ok(vec![
         Element::text(entity.kind.words().name, &entity.name),
@@ -127,7 +125,8 @@ pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Rep
 
 /// Without `MaxItems` it answers with one page.
 pub(super) fn list_holders(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (arn, input) = (request.entity(account)?.arn(), request.input);
+    let arn = request.entity(account)?.arn();
+    let input = request.input;
     let is_wanted = |it: &&Entity| {
         request.is_holder(it, &arn)
             && input.entity_filter.admits(it.kind.words().noun)

@@ -57,7 +57,7 @@ impl<'a> Request<'a> {
             Kind::Policy => &self.input.policy_arn,
         };
         let given = member.required_text();
-        match &self.caller.rights.principal {
+        match &self.caller.permissions.principal {
             Principal::User(own)
                 if matches!(
                     self.action,

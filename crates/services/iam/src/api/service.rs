@@ -43,7 +43,8 @@ impl IamService {
 }
 
 fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
-    let (action, input) = (request.action, request.input);
+    let action = request.action;
+    let input = request.input;
     let on = |resource: &str| Need::new(format!("iam:{}", action.name()), resource);
     let on_entity = |it: &Entity| {
         on(&it.arn())
@@ -72,10 +73,8 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
         action,
         Op::CreateUser | Op::CreateGroup | Op::CreateRole | Op::CreatePolicy
     );
-    let (name, found) = (
-        request.name().unwrap_or("*"),
-        request.entity(account).ok().filter(|_| !creates),
-    );
+    let name = request.name().unwrap_or("*");
+    let found = request.entity(account).ok().filter(|_| !creates);
     let mut need = match found {
         Some(entity) => on_entity(entity),
         None if request.kind == Kind::Policy && !creates => on(name),

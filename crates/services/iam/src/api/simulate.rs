@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use quorate_base::UnixMillis;
-use quorate_policy::{Circumstances, Kind as PolicyKind, Named, Need, Policy, Principal, Rights};
+use quorate_policy::{
+    Circumstances, Kind as PolicyKind, Named, Need, Permissions, Policy, Principal,
+};
 use quorate_wire::frame::Refusal;
 use quorate_wire::xml::Element;
 
@@ -33,7 +35,7 @@ fn given(member: &str, documents: &[String], kind: PolicyKind) -> Result<Vec<Nam
         .collect()
 }
 
-fn rights(request: &Request<'_>, account: &Account) -> Result<Rights> {
+fn permissions(request: &Request<'_>, account: &Account) -> Result<Permissions> {
     let input = request.input;
     require(
         input
@@ -41,42 +43,43 @@ fn rights(request: &Request<'_>, account: &Account) -> Result<Rights> {
             .admits(&format!("arn:aws:iam::{}:root", request.caller.account)),
         "ResourceOwner must be this account: there are no others.",
     )?;
-    let mut rights = if request.action == Op::SimulatePrincipalPolicy {
+    let mut permissions = if request.action == Op::SimulatePrincipalPolicy {
         let arn = request.input.policy_source_arn.required_text()?;
         let found = account
             .all()
             .find(|it| it.kind != Kind::Policy && it.arn() == arn);
-        account.rights_of(found.ok_or_else(|| IamError::NotFound("entity", arn.to_owned()))?)
+        account.permissions_of(found.ok_or_else(|| IamError::NotFound("entity", arn.to_owned()))?)
     } else {
-        account.rights_of(&Entity::new(
+        account.permissions_of(&Entity::new(
             Kind::User,
             request.caller.account.as_str(),
             "/",
             "simulated",
         ))
     };
-    rights.policies.extend(given(
+    permissions.policies.extend(given(
         input.policy_input_list.name,
         input.policy_input_list.items(),
         PolicyKind::Identity,
     )?);
-    rights.boundary = given(
+    permissions.boundary = given(
         input.permissions_boundary_policy_input_list.name,
         input.permissions_boundary_policy_input_list.items(),
         PolicyKind::Identity,
     )?
     .pop()
-    .or(rights.boundary);
-    rights.arn = request
+    .or(permissions.boundary);
+    permissions.arn = request
         .input
         .caller_arn
         .non_empty()
-        .map_or(rights.arn, str::to_owned);
-    Ok(rights)
+        .map_or(permissions.arn, str::to_owned);
+    Ok(permissions)
 }
 
 pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
-    let (input, mut rights) = (request.input, rights(request, account)?);
+    let input = request.input;
+    let mut permissions = permissions(request, account)?;
     let mut need = Need::new("", "").under(
         given(
             input.resource_policy.name,
@@ -118,14 +121,14 @@ pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
             }
             "aws:sourceip" => circumstances.source = Some(first.parse().map_err(|_| invalid())?),
             "aws:useragent" => circumstances.user_agent = Some(first),
-            "aws:userid" => rights.id = first.to_owned(),
-            "aws:username" => rights.principal = Principal::User(first.to_owned()),
+            "aws:userid" => permissions.id = first.to_owned(),
+            "aws:username" => permissions.principal = Principal::User(first.to_owned()),
             _ => need
                 .keys
                 .extend(values.map(|value| (name.to_owned().into(), value.to_owned()))),
         }
     }
-    rights.keys.extend(
+    permissions.keys.extend(
         need.keys
             .iter()
             .map(|(name, value)| (name.to_string(), value.clone())),
@@ -142,7 +145,7 @@ pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
         .flat_map(|action| resources.iter().map(move |resource| (*action, *resource)))
     {
         (need.action, need.resource) = (action.to_owned(), resource.to_owned());
-        let decision = match rights.judge(&need, &circumstances) {
+        let decision = match permissions.evaluate(&need, &circumstances) {
             Ok(()) => "allowed",
             Err(denial) if denial.statement.is_some() => "explicitDeny",
             Err(_) => "implicitDeny",
@@ -176,7 +179,7 @@ fn check_size(input: &Input, actions: &[&str], resources: &[&str]) -> Result<()>
             .sum::<usize>());
     require(
         (1..=WORK_MAX).contains(&work),
-        "A simulation needs an action, and has room for about 1000 pairs of action and resource.",
+        "A simulation needs an action, and has space for about 1000 pairs of action and resource.",
     )?;
     let documents = [
         input.policy_input_list.items().concat(),

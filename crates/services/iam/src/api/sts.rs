@@ -57,7 +57,7 @@ impl StsService {
     }
 
     fn dispatch(&self, request: &Request<'_>, account: &Account) -> Reply {
-        let caller = &request.caller.rights;
+        let caller = &request.caller.permissions;
         match request.action {
             Op::GetCallerIdentity => Ok(vec![
                 Element::text("Arn", &caller.arn),
@@ -83,7 +83,7 @@ impl StsService {
         let seconds = duration(request, 12 * HOUR_S, 36 * HOUR_S)?;
         let session = Session::begin(
             &caller.id,
-            if caller.rights.is_root() {
+            if caller.permissions.is_root() {
                 seconds.min(HOUR_S)
             } else {
                 seconds
@@ -124,10 +124,8 @@ fn credentials(session: &Session, secret: &str) -> Result<Element> {
 
 /// As at AWS, a role that does not exist is refused like one that does not trust the caller.
 fn role<'a>(request: &Request<'_>, account: &'a Account) -> Result<&'a Entity> {
-    let (caller, arn) = (
-        &request.caller.rights.arn,
-        request.input.role_arn.non_empty().unwrap_or("*"),
-    );
+    let caller = &request.caller.permissions.arn;
+    let arn = request.input.role_arn.non_empty().unwrap_or("*");
     account.by_arn(Kind::Role, arn).map_err(|_| {
         IamError::Denied(format!(
             "User: {caller} is not authorized to perform: sts:AssumeRole on resource: {arn:.2048}"
@@ -217,10 +215,10 @@ fn assume_role(request: &Request<'_>, account: &Account) -> Reply {
     for arn in &session.arns {
         account.by_arn(Kind::Policy, arn)?;
     }
-    let rights = session.rights(account, role);
+    let permissions = session.permissions(account, role);
     let user = Element::new("AssumedRoleUser")
-        .field("Arn", rights.arn)
-        .field("AssumedRoleId", rights.id);
+        .field("Arn", permissions.arn)
+        .field("AssumedRoleId", permissions.id);
     let mut answer = vec![credentials(&session, &role.session_secret)?, user];
     answer.extend(
         session

@@ -14,13 +14,13 @@ impl AccessKey {
     /// The same permissions, with `aws:CalledVia` set to a service such as `cloudformation`.
     #[must_use]
     pub fn via(&self, service: &str) -> Arc<AccessKey> {
-        let mut rights = self.rights.clone();
+        let mut permissions = self.permissions.clone();
         for key in ["aws:CalledVia", "aws:CalledViaFirst", "aws:CalledViaLast"] {
-            rights
+            permissions
                 .keys
                 .push((key.into(), format!("{service}.amazonaws.com")));
         }
-        rights
+        permissions
             .keys
             .push(("aws:ViaAWSService".into(), "true".into()));
         Arc::new(AccessKey {
@@ -28,7 +28,7 @@ impl AccessKey {
             secret: self.secret.clone(),
             account: self.account.clone(),
             deactivations: self.deactivations,
-            rights,
+            permissions,
             session: self.session.clone(),
         })
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_base::{AccountId, Revision, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Mirror};
-use quorate_policy::Rights;
+use quorate_policy::Permissions;
 use quorate_wire::sigv4::Secret;
 
 use crate::account::Account;
@@ -25,7 +25,7 @@ pub struct AccessKey {
     pub account: AccountId,
     /// How often the key, or the key that issued it, was deactivated. A console session ends when this changes.
     pub deactivations: u64,
-    pub(crate) rights: Rights,
+    pub(crate) permissions: Permissions,
     pub(crate) session: Option<Session>,
 }
 
@@ -38,7 +38,7 @@ impl AccessKey {
             secret: Secret::new(""),
             deactivations: 0,
             account: account.clone(),
-            rights: Rights::root(account.as_str()),
+            permissions: Permissions::root(account.as_str()),
             session: None,
         })
     }
@@ -84,7 +84,8 @@ impl Directory {
     pub(super) fn state(&self) -> Result<MutexGuard<'_, State>, CatalogError> {
         let mut state = self.state.lock().expect("no holder panics");
         for (at, catalog) in self.catalogs.iter().enumerate() {
-            let (view, region) = (catalog.view(), &mut state.regions[at]);
+            let view = catalog.view();
+            let region = &mut state.regions[at];
             let revision = view.revision();
             if region.revision != revision {
                 let changed = [
@@ -111,7 +112,8 @@ impl Directory {
     /// # Errors
     /// It is unknown, inactive or expired.
     pub fn find(&self, id: &str, token: Option<&str>) -> Result<Arc<AccessKey>> {
-        let (mut state, name) = (self.state()?, token.unwrap_or(id));
+        let mut state = self.state()?;
+        let name = token.unwrap_or(id);
         let cached = state
             .cached
             .get(name)
@@ -186,18 +188,18 @@ impl State {
     }
 
     fn lasting(&self, id: &str) -> Option<AccessKey> {
-        let (secret, rights) = match self.administrator(id) {
-            Some(record) => (&record.secret, Rights::root(record.account.as_str())),
+        let (secret, permissions) = match self.administrator(id) {
+            Some(record) => (&record.secret, Permissions::root(record.account.as_str())),
             None => self
                 .user(id)
-                .map(|user| (&user.keys[id].secret, self.account.rights_of(user)))?,
+                .map(|user| (&user.keys[id].secret, self.account.permissions_of(user)))?,
         };
         Some(AccessKey {
             id: id.to_owned(),
             secret: Secret::new(secret.clone()),
             deactivations: self.deactivations(id),
-            account: rights.account.parse().ok()?,
-            rights,
+            account: permissions.account.parse().ok()?,
+            permissions,
             session: None,
         })
     }
@@ -220,16 +222,16 @@ impl State {
         let (session, secret) = Session::open(token, |session| {
             self.signing_secret(session).filter(|_| session.key == id)
         })?;
-        let rights = match self.issuer(&session) {
-            Some(entity) => session.rights(&self.account, entity),
-            None => Rights::root(self.administrator(&session.issuer)?.account.as_str()),
+        let permissions = match self.issuer(&session) {
+            Some(entity) => session.permissions(&self.account, entity),
+            None => Permissions::root(self.administrator(&session.issuer)?.account.as_str()),
         };
         Some(AccessKey {
             id: id.to_owned(),
             secret: Secret::new(secret),
             deactivations: self.deactivations(&session.issuer),
-            account: rights.account.parse().ok()?,
-            rights,
+            account: permissions.account.parse().ok()?,
+            permissions,
             session: Some(session),
         })
     }

@@ -21,7 +21,8 @@ async fn reader(directory: &Directory) -> UserKey {
 async fn a_session_ends_at_its_time_and_cannot_be_forged() {
     let directory = Directory::new(vec![Catalog::in_memory()]);
     let key = reader(&directory).await;
-    let (live, over) = (Session::begin(&key.id, 900), Session::begin(&key.id, 0));
+    let live = Session::begin(&key.id, 900);
+    let over = Session::begin(&key.id, 0);
     let secret = directory.signing_secret(&live).unwrap().unwrap();
     let refusal = |id: &str, token: &str| directory.find(id, Some(token)).err();
     assert_eq!(refusal(&live.key, &live.token(&secret)), None);
@@ -45,9 +46,11 @@ async fn a_session_ends_at_its_time_and_cannot_be_forged() {
 
 #[tokio::test]
 async fn a_region_that_missed_a_deletion_does_not_bring_the_key_back() {
-    let (home, away) = (Catalog::in_memory(), Catalog::in_memory());
+    let home = Catalog::in_memory();
+    let away = Catalog::in_memory();
     let both = Directory::new(vec![away.clone(), home.clone()]);
-    let (key, node) = (reader(&both).await, Directory::new(vec![away]));
+    let key = reader(&both).await;
+    let node = Directory::new(vec![away]);
     assert!(
         Directory::new(vec![home])
             .change(|account| Ok(account.remove_key(&key.id)))

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Boxed, RegionName, UnixMillis};
 use quorate_cloudtrail::{Class, Event, Trail};
 use quorate_control::Catalog;
-use quorate_policy::{Circumstances, Need, Rights};
+use quorate_policy::{Circumstances, Need, Permissions};
 use quorate_wire::access::{Effect, Operation};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::protocol::Protocol;
@@ -22,7 +22,7 @@ use quorate_wire::service::{Call, Service};
 use crate::directory::{AccessKey, Directory};
 
 /// Of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
-const JUDGED_BYTES_MAX: usize = 512 << 10;
+const EVALUATED_BYTES_MAX: usize = 512 << 10;
 const TEXT_BYTES_MAX: usize = 4_096;
 /// A replica's region completes a need, and then the region of its key.
 const LOOKUP_ROUNDS_MAX: usize = 2;
@@ -127,15 +127,15 @@ impl Gate {
     /// Whether the console offers an action. The call itself is authorized as usual.
     #[must_use]
     pub fn could_allow(&self, caller: &Caller, action: &str) -> bool {
-        !self.enforces() || caller.key.rights.could_allow(action)
+        !self.enforces() || caller.key.permissions.could_allow(action)
     }
 
     fn enforces(&self) -> bool {
         matches!(self.enforcement, Enforcement::Enforce | Enforcement::Strict)
     }
 
-    fn judges(&self, rights: &Rights) -> bool {
-        self.enforcement != Enforcement::Off && !rights.is_root()
+    fn evaluates(&self, permissions: &Permissions) -> bool {
+        self.enforcement != Enforcement::Off && !permissions.is_root()
     }
 
     fn records(&self, operation: &Operation) -> bool {
@@ -153,14 +153,14 @@ impl Gate {
         let operation = service
             .operation(&call)
             .unwrap_or_else(|| Operation::new("Unknown", Effect::DataRead));
-        let rights = &caller.key.rights;
-        if !self.judges(rights) && !self.records(&operation) {
+        let permissions = &caller.key.permissions;
+        if !self.evaluates(permissions) && !self.records(&operation) {
             return service.call(call);
         }
         Box::pin(async move {
-            let needs = match service.needs(&call, rights.depth()).await {
+            let needs = match service.needs(&call, permissions.depth()).await {
                 Ok(needs)
-                    if self.judges(rights)
+                    if self.evaluates(permissions)
                         && needs
                             .iter()
                             .any(|need| need.lookup.is_some() || need.demand != Demand::Allow) =>
@@ -186,8 +186,8 @@ impl Gate {
                 .needs
                 .iter()
                 .flatten()
-                .find(|need| need.is_prefix && self.enforces() && self.judges(rights));
-            let answer = match prefix.map(|need| rights.scope(need, &case.circumstances)) {
+                .find(|need| need.is_prefix && self.enforces() && self.evaluates(permissions));
+            let answer = match prefix.map(|need| permissions.scope(need, &case.circumstances)) {
                 Some(scope) => service.call_within(call, scope).await,
                 None => service.call(call).await,
             };
@@ -258,7 +258,7 @@ impl Gate {
 
     /// Records a refusal. For a call that may go on, it returns the record that its answer is to complete.
     pub(super) fn decide(&self, case: &Case<'_>) -> Result<Option<Event>, FrontDoorError> {
-        let verdict = if self.judges(&case.key.rights) {
+        let verdict = if self.evaluates(&case.key.permissions) {
             case.verdict()
         } else {
             Ok(())
@@ -285,7 +285,8 @@ impl Gate {
 
 impl Case<'_> {
     fn verdict(&self) -> Result<(), FrontDoorError> {
-        let (needs, rights) = (self.needs.as_ref().map_err(Clone::clone)?, &self.key.rights);
+        let needs = self.needs.as_ref().map_err(Clone::clone)?;
+        let permissions = &self.key.permissions;
         let denied = |message| FrontDoorError {
             status: StatusCode::FORBIDDEN,
             code: "AccessDenied",
@@ -308,19 +309,19 @@ impl Case<'_> {
         };
         let why = if needs.is_empty() {
             "Quorate has no rule for this action"
-        } else if needs.iter().map(bytes).sum::<usize>() > JUDGED_BYTES_MAX
+        } else if needs.iter().map(bytes).sum::<usize>() > EVALUATED_BYTES_MAX
             || needs.iter().any(is_long)
         {
-            "the request's names and keys are too large to be judged"
+            "the request's names and keys are too large to be evaluated"
         } else {
-            let judged = needs
+            let evaluated = needs
                 .iter()
-                .try_for_each(|need| rights.judge(need, &self.circumstances));
-            return judged.map_err(|denial| denied(denial.to_string()));
+                .try_for_each(|need| permissions.evaluate(need, &self.circumstances));
+            return evaluated.map_err(|denial| denied(denial.to_string()));
         };
         Err(denied(format!(
             "User: {} is not authorized to perform: {}:{:.128} because {why}",
-            rights.arn, self.service, self.operation.name
+            permissions.arn, self.service, self.operation.name
         )))
     }
 
@@ -331,7 +332,7 @@ impl Case<'_> {
             &self.circumstances,
             self.request_id,
         )
-        .by(&self.key.id, Some(&self.key.rights))
+        .by(&self.key.id, Some(&self.key.permissions))
         .on(self.needs.as_deref().unwrap_or_default());
         self.call.into_iter().fold(event, |event, call| {
             event.with_parameters(call, &self.operation)

@@ -28,11 +28,10 @@ impl Gate {
         expected: &Expected<'_>,
         needs: LoginNeeds<'_>,
     ) -> Result<(), String> {
-        let (now, session) = (UnixMillis::now(), session_token(token, &HeaderMap::new()));
-        let (service, operation) = (
-            expected.audience.service,
-            Operation::new("Connect", Effect::DataRead),
-        );
+        let now = UnixMillis::now();
+        let session = session_token(token, &HeaderMap::new());
+        let service = expected.audience.service;
+        let operation = Operation::new("Connect", Effect::DataRead);
         // Engines take tokens only over TLS.
         let circumstances = Circumstances {
             now_s: now.seconds(),
@@ -40,7 +39,8 @@ impl Gate {
             is_secure: true,
             ..Circumstances::default()
         };
-        let (mut claimed, mut found) = (String::new(), None);
+        let mut claimed = String::new();
+        let mut found = None;
         let checked = check(verifier, token, expected, now, |id| {
             id.clone_into(&mut claimed);
             found = self.directory.find(id, session.as_deref()).ok();

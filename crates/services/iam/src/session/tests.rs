@@ -69,7 +69,7 @@ async fn released_tokens_give_their_secret_keys_and_permissions() {
     ] {
         let (secret_key, token) = fixture.trim().split_once('\n').unwrap();
         let key = directory.find("ASIAFAKE", Some(token)).unwrap();
-        assert_eq!(key.rights.arn, arn);
+        assert_eq!(key.permissions.arn, arn);
         let session = key.session.as_ref().unwrap();
         let secret = directory.signing_secret(session).unwrap().unwrap();
         assert_eq!(
@@ -82,8 +82,8 @@ async fn released_tokens_give_their_secret_keys_and_permissions() {
             "the last release refuses a further claim"
         );
         let may = |action: &str| {
-            key.rights
-                .judge(&Need::new(action, "*"), &Circumstances::default())
+            key.permissions
+                .evaluate(&Need::new(action, "*"), &Circumstances::default())
                 .is_ok()
         };
         assert_eq!(

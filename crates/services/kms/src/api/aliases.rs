@@ -52,7 +52,8 @@ impl Request<'_> {
     }
 
     pub(super) async fn create_alias(&self) -> Reply {
-        let (name, now) = (self.alias_name()?, UnixMillis::now());
+        let name = self.alias_name()?;
+        let now = UnixMillis::now();
         if self.view().revision_of::<Alias>(name).is_some() {
             return Err(Refusal::Conflict(format!(
                 "An alias with the name {} already exists",

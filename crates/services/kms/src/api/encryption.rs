@@ -103,10 +103,10 @@ impl Request<'_> {
             .to_owned())
     }
 
-    fn seal(&self, cipher: Cipher<'_>, plaintext: Vec<u8>) -> Reply {
+    fn ciphertext_of(&self, cipher: Cipher<'_>, plaintext: Vec<u8>) -> Reply {
         cipher.require_symmetric()?;
         let key = self.enabled_key(cipher.key.required()?)?;
-        let blob = Ciphertext::seal(
+        let blob = Ciphertext::encrypt(
             &key.id,
             &key.record.materials,
             &cipher.context()?,
@@ -135,7 +135,7 @@ impl Request<'_> {
     }
 
     pub(super) fn encrypt(&self) -> Reply {
-        let mut answer = self.seal(
+        let mut answer = self.ciphertext_of(
             self.input.cipher(),
             decoded(&self.input.plaintext, PLAINTEXT_BYTES_MAX)?,
         )?;
@@ -154,7 +154,7 @@ impl Request<'_> {
 
     pub(super) fn re_encrypt(&self) -> Reply {
         let (source, plaintext) = self.open(self.input.source())?;
-        let mut answer = self.seal(self.input.destination(), plaintext)?;
+        let mut answer = self.ciphertext_of(self.input.destination(), plaintext)?;
         answer["SourceKeyId"] = json!(source);
         answer["SourceEncryptionAlgorithm"] = json!(SYMMETRIC);
         answer["DestinationEncryptionAlgorithm"] = json!(SYMMETRIC);
@@ -178,7 +178,7 @@ impl Request<'_> {
                 }
             },
         );
-        let mut answer = self.seal(self.input.cipher(), data_key.clone())?;
+        let mut answer = self.ciphertext_of(self.input.cipher(), data_key.clone())?;
         answer["Plaintext"] = json!(with_plaintext.then(|| BASE64_STANDARD.encode(data_key)));
         Ok(answer)
     }

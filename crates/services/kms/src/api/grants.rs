@@ -71,10 +71,8 @@ impl Request<'_> {
     }
 
     pub(super) async fn create_grant(&self) -> Reply {
-        let (stored, grant) = (
-            self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)?,
-            self.asked_grant()?,
-        );
+        let stored = self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)?;
+        let grant = self.asked_grant()?;
         let mut grants = stored.record.access.grants.clone();
         // A name makes the call safe to repeat.
         let is_same = |known: &Grant| {

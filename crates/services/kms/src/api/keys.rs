@@ -14,15 +14,6 @@ use crate::key::{KeyState, KmsKey, Material, SYMMETRIC, days_after};
 const KEYS_MAX: usize = 2_000;
 const DESCRIPTION_CHARS_MAX: usize = 8_192;
 
-/// A version 4 UUID.
-fn new_key_id() -> String {
-    let mut bytes: [u8; 16] = rand::random();
-    (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
-    [0..4, 4..6, 6..8, 8..10, 10..16]
-        .map(|part| hex::encode(&bytes[part]))
-        .join("-")
-}
-
 fn description(text: String) -> Result<String, Refusal> {
     if text.chars().count() > DESCRIPTION_CHARS_MAX {
         return Err(Refusal::Invalid(format!(
@@ -46,7 +37,8 @@ impl Request<'_> {
         if self.key_entries()?.len() >= KEYS_MAX {
             return Err(quota(KEYS_MAX, "keys in a region"));
         }
-        let (id, now) = (new_key_id(), UnixMillis::now());
+        let id = quorate_base::new_uuid();
+        let now = UnixMillis::now();
         let policy = self
             .input
             .policy
@@ -124,10 +116,8 @@ impl Request<'_> {
             .pending_window_in_days
             .within(7..=30)?
             .unwrap_or(30);
-        let (stored, at) = (
-            self.living_key(&self.input.key_id)?,
-            days_after(UnixMillis::now(), days),
-        );
+        let stored = self.living_key(&self.input.key_id)?;
+        let at = days_after(UnixMillis::now(), days);
         self.change(&stored, |key| key.state = KeyState::PendingDeletion(at))
             .await?;
         Ok(json!({

@@ -21,9 +21,9 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, next_tick, retry};
 use quorate_engines::{EngineError, LogPart, Logged};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::Server;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::backup::automated_of;
 use crate::events::instance_event;
@@ -32,7 +32,7 @@ use crate::model::{
 };
 
 /// Time between two looks at what was logged.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_secs(5);
 /// Pause after a failure.
 const PAUSE: Duration = Duration::from_secs(10);
 /// Pause before another chain begins: a cause that lasts must not make a flood of them.
@@ -127,16 +127,17 @@ impl Member {
     }
 
     /// Has the log of the engine that leads archived, where its instance is backed up.
-    pub(crate) fn keep_archiving(&mut self, look: &Look) -> Result<(), EngineError> {
+    pub(crate) fn keep_archiving(&mut self, assignment: &Assignment) -> Result<(), EngineError> {
         let archive = self
             .host
             .archive
             .clone()
-            .filter(|_| is_archived(look.instance()));
-        let copy = look.instance().copy_name(&self.host.config.node);
-        let epoch = look.instance().topology.epoch;
+            .filter(|_| is_archived(assignment.instance()));
+        let copy = assignment.instance().copy_name(&self.host.config.node);
+        let epoch = assignment.instance().topology.epoch;
         let scratch = self.paths.root().join("log-piece");
-        let (host, own_id) = (self.host.clone(), self.resource_id.clone());
+        let host = self.host.clone();
+        let own_id = self.resource_id.clone();
         let Some(engine) = self.engine.as_mut() else {
             return Ok(());
         };
@@ -155,7 +156,7 @@ impl Member {
             server: engine.server.clone(),
             copy,
         };
-        let upgraded = look.instance().topology.upgraded;
+        let upgraded = assignment.instance().topology.upgraded;
         let task = tokio::spawn(async move {
             loop {
                 let run = resource_id("run");
@@ -240,20 +241,20 @@ impl Run {
     async fn go_on(&mut self) -> Result<Infallible, ArchiverError> {
         loop {
             let before = self.offset;
-            let looked = self.look().await;
-            if let Err(error) = &looked
+            let polled = self.poll().await;
+            if let Err(error) = &polled
                 && (error.is_gap() || self.is_behind().await?)
             {
                 self.end_chain(&error.to_string()).await?;
                 tokio::time::sleep(PAUSE_AFTER_GAP).await;
                 return Err(ArchiverError::ChainEnded);
             }
-            looked?;
+            polled?;
             // Idle instances share a sync of the catalog. Busy ones stay spread out.
             if self.offset == before {
-                next_tick(LOOK_EVERY).await;
+                next_tick(POLL_EVERY).await;
             } else {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
         }
     }
@@ -263,14 +264,16 @@ impl Run {
         tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
         self.tell(|backup| quorate_backup::end_chain(&mut backup.chains, why))
             .await?;
-        let Some(look) = Look::at(&self.host.catalog, &self.resource_id)? else {
+        let Some(assignment) = Assignment::at(&self.host.catalog, &self.resource_id)? else {
             return Ok(());
         };
         let message = format!(
             "The archived log has a gap ({why}). Times from now until the next automated snapshot cannot be restored"
         );
-        let (now, owner) = (UnixMillis::now(), &self.host.config.owner);
-        let (id, event) = instance_event(now, owner, look.id(), &message, EventCategory::Backup);
+        let now = UnixMillis::now();
+        let owner = &self.host.config.owner;
+        let (id, event) =
+            instance_event(now, owner, assignment.id(), &message, EventCategory::Backup);
         self.host
             .catalog
             .commit(Txn::new().put(&id, &event))
@@ -279,7 +282,7 @@ impl Run {
     }
 
     /// Archives what was logged since the last look.
-    async fn look(&mut self) -> Result<(), ArchiverError> {
+    async fn poll(&mut self) -> Result<(), ArchiverError> {
         let now = UnixMillis::now();
         let ended = self.source.server.ended(&self.source.copy).await?;
         if ended == self.ended {

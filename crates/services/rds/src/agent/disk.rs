@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::disk::Disk;
 use crate::decide::member::{MemberFacts, MemberStep};
@@ -35,18 +35,18 @@ pub fn disk_of(path: &Path) -> Option<Disk> {
 
 impl Member {
     /// Whether a follower reports its disk as full. A standby does so if it has no room to lead.
-    pub(super) fn follower_lacks_room(&self, facts: &MemberFacts) -> bool {
+    pub(super) fn follower_lacks_space(&self, facts: &MemberFacts) -> bool {
         if facts.is_replica {
             return self.data.is_disk_full;
         }
-        disk_of(self.paths.root()).is_some_and(|disk| !disk.has_room_to_lead())
+        disk_of(self.paths.root()).is_some_and(|disk| !disk.has_space_to_lead())
     }
 
     /// Keeps a follower down while its disk is all but full. True if that replaces `step`. To its primary this is a crash of the
     /// follower. A follower without an upstream receives nothing and may have to take over, so it runs.
     pub(super) async fn pause_follower(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         step: &MemberStep,
     ) -> Result<bool, StepError> {
@@ -59,19 +59,20 @@ impl Member {
                 MemberStep::Supervise | MemberStep::StartFollower(Some(_))
             );
         let is_stopped = self.engine.is_none();
-        let lacks_room = |disk: Disk| disk.stops_follower(is_stopped || rewinds);
-        if !(receives || rewinds) || !disk_of(self.paths.root()).is_some_and(lacks_room) {
+        let lacks_space = |disk: Disk| disk.stops_follower(is_stopped || rewinds);
+        if !(receives || rewinds) || !disk_of(self.paths.root()).is_some_and(lacks_space) {
             return Ok(false);
         }
         self.kill_engine().await;
         self.storage_full = true;
-        self.tell_state(EngineState::Down, facts, Some("its disk is nearly full"));
+        self.report_state(EngineState::Down, facts, Some("its disk is nearly full"));
         if !is_stopped {
             let message = format!(
-                "The copy on node {} was stopped, because that node's disk is nearly full. It starts again when there is room.",
+                "The copy on node {} was stopped, because that node's disk is nearly full. It starts again when there is space.",
                 self.host.config.node
             );
-            look.tell(&self.host, &message, EventCategory::LowStorage)
+            assignment
+                .tell(&self.host, &message, EventCategory::LowStorage)
                 .await?;
         }
         Ok(true)

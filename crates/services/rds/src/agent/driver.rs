@@ -5,15 +5,15 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Driven, Progress, QUEUED, Turn, Txn, Work};
 use quorate_engines::{EngineError, StopMode};
-use quorate_folders::SealError;
+use quorate_folders::EncryptionError;
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 use crate::agent::upgrading::Upgrading;
 use crate::decide::lifecycle::may_forget_copies;
 use crate::decide::member::{MemberFacts, MemberStep, decide_member};
 use crate::events::instance_event;
-use crate::model::{EngineState, EventCategory, MemberReport, Status, name_told};
+use crate::model::{EngineState, EventCategory, MemberReport, Status, reported_name};
 
 /// How long engines have to stop in order when the node stops.
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -52,11 +52,11 @@ impl StepError {
     }
 }
 
-impl From<SealError> for StepError {
-    fn from(error: SealError) -> StepError {
+impl From<EncryptionError> for StepError {
+    fn from(error: EncryptionError) -> StepError {
         match error {
-            SealError::Catalog(error) => error.into(),
-            SealError::Folder(error) => error.into(),
+            EncryptionError::Catalog(error) => error.into(),
+            EncryptionError::Folder(error) => error.into(),
         }
     }
 }
@@ -64,10 +64,10 @@ impl From<SealError> for StepError {
 impl Driven for Member {
     type Error = StepError;
 
-    async fn look(&mut self) -> Result<Progress, StepError> {
+    async fn poll(&mut self) -> Result<Progress, StepError> {
         // A look that ends before its step gives up its place in the queue.
         let mut turn = self.turn.take();
-        self.folder_seal.unlock().await?;
+        self.encrypted_folder.unlock().await?;
         self.notice_exit();
         if self.engine.is_none() {
             // A replacement of the data that this node's last run left unfinished is completed.
@@ -78,19 +78,19 @@ impl Driven for Member {
                 self.settle_upgrade().await?;
             }
         }
-        let Some(mut look) = Look::at(&self.host.catalog, &self.resource_id)? else {
+        let Some(mut assignment) = Assignment::at(&self.host.catalog, &self.resource_id)? else {
             return self.leave_when_gone().await;
         };
-        self.inputs = look.inputs();
-        self.reach_far_source(&mut look).await?;
-        let Some(facts) = self.facts(&look)? else {
-            if !may_forget_copies(look.instance()) {
+        self.inputs = assignment.inputs();
+        self.reach_far_source(&mut assignment).await?;
+        let Some(facts) = self.facts(&assignment)? else {
+            if !may_forget_copies(assignment.instance()) {
                 self.kill_engine().await;
                 return Ok(Progress::Waiting);
             }
             return self.leave_when_gone().await;
         };
-        self.keep_folder(&look).await?;
+        self.keep_folder(&assignment).await?;
         let step = decide_member(&facts);
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
             // Something else has become of the data that it was for.
@@ -98,29 +98,29 @@ impl Driven for Member {
         }
         // No commit waits for the second standby, so its readers may finish.
         let stops_reader = matches!(step, MemberStep::Realign(_))
-            && look.instance().topology.second.as_ref() == Some(&self.host.config.node);
-        if stops_reader && self.awaits_proxies(&look).await? {
+            && assignment.instance().topology.second.as_ref() == Some(&self.host.config.node);
+        if stops_reader && self.awaits_proxies(&assignment).await? {
             return Ok(Progress::Waiting);
         }
-        let work = work_of(&step, &facts).filter(|_| !self.starts.rests(&look));
+        let work = work_of(&step, &facts).filter(|_| !self.starts.rests(&assignment));
         let is_admitted = self.host.turns.admits(&mut turn, work);
         self.turn = turn;
         if !is_admitted {
-            self.tell_state(EngineState::Building, &facts, Some(QUEUED));
+            self.report_state(EngineState::Building, &facts, Some(QUEUED));
             return Ok(Progress::Waiting);
         }
         // A step that goes on for long is told once.
         let is_news = self.last_step.as_ref() != Some(&step);
         if is_news && !matches!(step, MemberStep::Supervise | MemberStep::Wait(_)) {
-            tracing::info!(instance = %look.id(), ?step, epoch = %facts.own.epoch, "member");
+            tracing::info!(instance = %assignment.id(), ?step, epoch = %facts.own.epoch, "member");
         }
         self.last_step = Some(step.clone());
-        let progress = self.perform(&look, &facts, step).await?;
+        let progress = self.perform(&assignment, &facts, step).await?;
         if stops_reader {
-            self.release_proxies(&look).await?;
+            self.release_proxies(&assignment).await?;
         }
         match progress {
-            Progress::Steady => Ok(self.pace(&look, &facts)),
+            Progress::Steady => Ok(self.pace(&assignment, &facts)),
             progress => Ok(progress),
         }
     }
@@ -170,8 +170,8 @@ impl Driven for Member {
 
 impl Member {
     /// How soon a member that is as it should be is polled again.
-    fn pace(&self, look: &Look, facts: &MemberFacts) -> Progress {
-        let instance = look.instance();
+    fn pace(&self, assignment: &Assignment, facts: &MemberFacts) -> Progress {
+        let instance = assignment.instance();
         let is_alert = self
             .host
             .lease
@@ -181,7 +181,7 @@ impl Member {
             return Progress::Waiting;
         }
         let is_protected =
-            !look.wants_standby() || (facts.in_sync && (!facts.leads || self.sync.is_well));
+            !assignment.wants_standby() || (facts.in_sync && (!facts.leads || self.sync.is_well));
         // A client that creates a logical slot, or a user beside IAM logins, waits for the next poll.
         let records_slots = self
             .engine
@@ -193,7 +193,7 @@ impl Member {
             && !instance.settings.iam_authentication
             && self.taking.is_none()
             && !facts.is_replica
-            && self.data.has_ample_room()
+            && self.data.has_ample_space()
         {
             Progress::Idle
         } else {
@@ -202,21 +202,25 @@ impl Member {
     }
 
     /// Keeps the folder's seal and certificates as the catalog says.
-    async fn keep_folder(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn keep_folder(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let host = &self.host;
-        if look.instance().settings.storage_encrypted {
+        if assignment.instance().settings.storage_encrypted {
             let event = |text: &str| {
                 let (id, event) = instance_event(
                     UnixMillis::now(),
                     &host.config.owner,
-                    look.id(),
+                    assignment.id(),
                     text,
                     EventCategory::Notification,
                 );
                 Txn::new().put(&id, &event)
             };
-            let name = format!("{} in {}", name_told(look.id()), host.config.node.zone());
-            self.folder_seal.keep(&name, event).await?;
+            let name = format!(
+                "{} in {}",
+                reported_name(assignment.id()),
+                host.config.node.zone()
+            );
+            self.encrypted_folder.keep(&name, event).await?;
         }
         let server = host.server_of(&self.resource_id);
         self.certificates

@@ -11,19 +11,19 @@ use quorate_engines::{
     SqlServer, UpgradeTool,
 };
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::agent::log_check::LogEnd;
-use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::mysql::Mysql;
 use crate::agent::postgres::Postgres;
 use crate::agent::snapshot::SnapshotError;
 use crate::agent::starts::Start;
 use crate::agent::taking::{Source, Wanted};
-use crate::catalogue::Program;
 use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::model::{MajorUpgrade, RestoreLog, Snapshot};
+use crate::offerings::Program;
 
 /// An engine, whether or not a server of it runs.
 #[async_trait]
@@ -43,19 +43,27 @@ pub(crate) trait InstanceEngine: Sync {
     ) -> Result<Vec<SettingInfo>, String>;
 
     /// Makes an empty database.
-    async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Whether a server's first commits wait for its standby, where it has one.
-    async fn waits_from_start(&self, member: &Member, look: &Look) -> Result<bool, StepError>;
+    async fn waits_from_start(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError>;
 
     /// The end of the log in the member's folder; none if its files do not tell.
-    async fn log_end(&self, member: &Member, look: &Look) -> Result<Option<LogEnd>, StepError>;
+    async fn log_end(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<LogEnd>, StepError>;
 
     /// Whether `archived` is a place in this copy's own log, and the files end before it.
     async fn ends_before(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         archived: &LogPlace,
     ) -> Result<bool, StepError>;
 
@@ -63,7 +71,7 @@ pub(crate) trait InstanceEngine: Sync {
     async fn launch(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         start: &Start,
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError>;
@@ -72,7 +80,7 @@ pub(crate) trait InstanceEngine: Sync {
     async fn copy(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError>;
 
@@ -80,7 +88,7 @@ pub(crate) trait InstanceEngine: Sync {
     async fn realign(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         to: &UpstreamFacts,
     ) -> Result<(), StepError>;
@@ -89,7 +97,7 @@ pub(crate) trait InstanceEngine: Sync {
     async fn watch_unstarted(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError>;
 
@@ -97,7 +105,7 @@ pub(crate) trait InstanceEngine: Sync {
     async fn prepare_copy(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
     ) -> Result<(), StepError>;
 
@@ -106,17 +114,17 @@ pub(crate) trait InstanceEngine: Sync {
     async fn replay(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         log: &RestoreLog,
         sums: Option<&mut Checksums>,
     ) -> Result<(), StepError>;
 
     /// Starts a server on the copy at `place`, compares it with its source's checksums, and has it read all that it holds.
-    async fn look_through(
+    async fn scan_through(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         sums: &Checksums,
     ) -> Result<Comparison, StepError>;
@@ -126,26 +134,34 @@ pub(crate) trait InstanceEngine: Sync {
 #[async_trait]
 pub(crate) trait InstanceServer: SqlServer {
     /// Makes the accounts and the first database of a new instance. Can be run again.
-    async fn make_accounts(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn make_accounts(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError>;
 
     /// Adapts the roles to the major version that the data was brought to.
-    async fn renew_roles(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Makes what others need to follow a new primary.
-    async fn admit_followers(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn admit_followers(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError>;
 
     /// The engine's part of a round while it leads.
     async fn lead_round(
         self: Arc<Self>,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
     ) -> Result<Progress, StepError>;
 
     /// The engine's part of a round while it follows.
     async fn follow_round(
         self: Arc<Self>,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError>;
 
@@ -153,7 +169,7 @@ pub(crate) trait InstanceServer: SqlServer {
     async fn take_over(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<(), StepError>;
 
@@ -166,7 +182,7 @@ pub(crate) trait InstanceServer: SqlServer {
     async fn snapshot_source(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: Wanted<'_>,
     ) -> Result<Box<dyn Source>, SnapshotError>;
 
@@ -174,7 +190,7 @@ pub(crate) trait InstanceServer: SqlServer {
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, StepError>;
@@ -191,7 +207,7 @@ pub(crate) fn engine_of(engine_version: &str) -> &'static dyn InstanceEngine {
     }
 }
 
-impl Look {
+impl Assignment {
     /// The instance's engine.
     pub(crate) fn engine(&self) -> &'static dyn InstanceEngine {
         engine_of(&self.instance().settings.engine_version)

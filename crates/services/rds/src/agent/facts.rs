@@ -3,8 +3,8 @@
 use quorate_base::Epoch;
 use quorate_engines::{EngineError, MemberMarker, MemberRole};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::engine_of;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::upgrading::Upgrading;
 use crate::decide::member::{CopyFacts, EngineFacts, Lineage, MemberFacts};
@@ -20,8 +20,11 @@ pub(crate) fn lineage(instance: &Instance) -> Lineage {
 
 impl Member {
     /// The facts on which the next step is decided; none when this node holds no member of the instance.
-    pub(crate) fn facts(&self, look: &Look) -> Result<Option<MemberFacts>, EngineError> {
-        let instance = look.instance();
+    pub(crate) fn facts(
+        &self,
+        assignment: &Assignment,
+    ) -> Result<Option<MemberFacts>, EngineError> {
+        let instance = assignment.instance();
         let topology = &instance.topology;
         let Some(role) = topology.role_of(&self.host.config.node) else {
             return Ok(None);
@@ -38,7 +41,7 @@ impl Member {
             failed: topology.members[&self.host.config.node].state == MemberState::Failed,
             behind: topology.is_behind(&self.host.config.node),
             resumes: topology.resumes,
-            upstream: look.upstream(role).filter(|_| !leads),
+            upstream: assignment.upstream(role).filter(|_| !leads),
             copy: self.copy(instance)?,
             engine: match &self.engine {
                 None => EngineFacts::Down,
@@ -47,7 +50,7 @@ impl Member {
             },
             crashed: self.crashed,
             upgrades: self.upgrading.as_ref().is_some_and(Upgrading::needs_data)
-                || look.upgraded_source(role).is_some(),
+                || assignment.upgraded_source(role).is_some(),
             lease_held: self.host.lease.is_held(),
         }))
     }
@@ -78,11 +81,11 @@ impl Member {
     /// Notes on disk whose history the copy continues, and as what.
     pub(crate) fn mark(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         lineage: &Lineage,
         role: MemberRole,
     ) -> Result<(), EngineError> {
-        let members = &look.instance().topology.members;
+        let members = &assignment.instance().topology.members;
         let incarnation = members
             .get(&self.host.config.node)
             .map_or(0, |m| m.incarnation);

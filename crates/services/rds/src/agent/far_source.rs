@@ -6,12 +6,12 @@ use quorate_base::{Epoch, RegionName};
 use quorate_engines::EngineError;
 use quorate_neighbours::Neighbour;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::catalogue::Program;
 use crate::model::{Contact, Following};
+use crate::offerings::Program;
 use crate::regions::Relay;
 
 impl AgentHost {
@@ -47,8 +47,12 @@ impl AgentHost {
 
 impl Member {
     /// Gives `look` its source, if that is in another region and can be followed.
-    pub(super) async fn reach_far_source(&mut self, look: &mut Look) -> Result<(), StepError> {
-        let (host, instance) = (&self.host, look.instance());
+    pub(super) async fn reach_far_source(
+        &mut self,
+        assignment: &mut Assignment,
+    ) -> Result<(), StepError> {
+        let host = &self.host;
+        let instance = assignment.instance();
         let following = host.catalog.view().read::<Following>(&self.resource_id)?;
         let Some(following) = following.filter(|_| instance.source.is_some()) else {
             self.relay = None;
@@ -75,7 +79,7 @@ impl Member {
         for member in source.topology.members.values_mut() {
             member.address = Some(address);
         }
-        look.source = Some(source);
+        assignment.source = Some(source);
         Ok(())
     }
 }

@@ -7,9 +7,9 @@ use tokio::task::spawn_blocking;
 use quorate_archive::{Archive, ObjectName};
 use quorate_engines::{EngineError, MemberPaths, image};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::snapshot::SnapshotError;
 use crate::agent::taking::PACKED;
@@ -18,10 +18,17 @@ use crate::packs;
 
 impl Member {
     /// Lays down the data that a new instance begins with.
-    pub(crate) async fn lay_down(&self, look: &Look, restore: &Restore) -> Result<(), StepError> {
-        let place = self.fetch(look, restore).await?;
+    pub(crate) async fn lay_down(
+        &self,
+        assignment: &Assignment,
+        restore: &Restore,
+    ) -> Result<(), StepError> {
+        let place = self.fetch(assignment, restore).await?;
         if let Some(log) = &restore.log {
-            look.engine().replay(self, look, &place, log, None).await?;
+            assignment
+                .engine()
+                .replay(self, assignment, &place, log, None)
+                .await?;
         }
         Ok(self.paths.take_image()?)
     }
@@ -29,13 +36,16 @@ impl Member {
     /// Fetches a snapshot's data. It lies beside what the member has until it is taken.
     pub(super) async fn fetch(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         restore: &Restore,
     ) -> Result<MemberPaths, StepError> {
         let place = self.paths.prepare_image(&self.host.account)?;
         let prepare = async {
             self.prepare_place(&place)?;
-            look.engine().prepare_copy(self, look, &place).await
+            assignment
+                .engine()
+                .prepare_copy(self, assignment, &place)
+                .await
         };
         self.host.fetch_snapshot(restore, &place, prepare).await?;
         Ok(place)
@@ -80,7 +90,8 @@ impl AgentHost {
         place: &MemberPaths,
     ) -> Result<bool, SnapshotError> {
         let archive = self.archive()?;
-        let (data, account) = (place.data(), self.account.clone());
+        let data = place.data();
+        let account = self.account.clone();
         if object.is_manifest() {
             account.make_private_dir(&data)?;
             let is_unprepared = packs::unpack(&archive, object, &data).await?;
@@ -97,7 +108,8 @@ impl AgentHost {
 
     /// Gives the data to the engines' account, and syncs it.
     async fn hand_over(&self, place: &MemberPaths) -> Result<(), SnapshotError> {
-        let (data, account) = (place.data(), self.account.clone());
+        let data = place.data();
+        let account = self.account.clone();
         Ok(spawn_blocking(move || image::hand_over(&data, &account)).await??)
     }
 }

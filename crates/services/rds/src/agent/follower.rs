@@ -2,8 +2,8 @@
 
 use quorate_control::Progress;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::member::MemberFacts;
 use crate::decide::renewal::{RenewalStep, decide_standby_renewal};
@@ -14,24 +14,27 @@ impl Member {
     /// One round: follow the right upstream, with the right parameters, and say how far behind.
     pub(crate) async fn supervise_follower(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        if let Some(progress) = self.restart_reader(look).await? {
+        if let Some(progress) = self.restart_reader(assignment).await? {
             return Ok(progress);
         }
-        if let Some(progress) = self.renew_standby(look, facts).await? {
+        if let Some(progress) = self.renew_standby(assignment, facts).await? {
             return Ok(progress);
         }
         match self.engine.as_ref().map(|engine| engine.server.clone()) {
-            Some(server) => server.follow_round(self, look, facts).await,
+            Some(server) => server.follow_round(self, assignment, facts).await,
             None => Ok(Progress::Done),
         }
     }
 
     /// Whether proxies still have transactions on this reader of a Multi-AZ DB cluster. Asks them to finish.
-    pub(crate) async fn awaits_proxies(&mut self, look: &Look) -> Result<bool, StepError> {
-        let Some(restart) = Interruption::reader(look.instance(), &self.host.config.node)
+    pub(crate) async fn awaits_proxies(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError> {
+        let Some(restart) = Interruption::reader(assignment.instance(), &self.host.config.node)
             .filter(|_| self.engine.is_some())
         else {
             return Ok(false);
@@ -41,8 +44,8 @@ impl Member {
     }
 
     /// Lets proxies use this reader again, once it accepts connections.
-    pub(crate) async fn release_proxies(&self, look: &Look) -> Result<(), StepError> {
-        if let Some(restart) = Interruption::reader(look.instance(), &self.host.config.node) {
+    pub(crate) async fn release_proxies(&self, assignment: &Assignment) -> Result<(), StepError> {
+        if let Some(restart) = Interruption::reader(assignment.instance(), &self.host.config.node) {
             restart.finish(&self.host.catalog).await?;
         }
         Ok(())
@@ -51,10 +54,10 @@ impl Member {
     /// Has a standby take a new class or minor version. None if there is nothing to do.
     async fn renew_standby(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Option<Progress>, StepError> {
-        let instance = look.instance();
+        let instance = assignment.instance();
         let Some(engine) = self
             .engine
             .as_ref()
@@ -65,53 +68,62 @@ impl Member {
         let settings = &instance.settings;
         let is_outdated =
             engine.class != settings.class || engine.version.is_outdated(&settings.engine_version);
-        let (order, node) = (instance.order.as_ref(), &self.host.config.node);
+        let order = instance.order.as_ref();
+        let node = &self.host.config.node;
         match decide_standby_renewal(&instance.topology, order, node, is_outdated) {
             RenewalStep::Keep => return Ok(None),
             RenewalStep::Restart => {
-                if self.awaits_proxies(look).await? {
+                if self.awaits_proxies(assignment).await? {
                     return Ok(Some(Progress::Waiting));
                 }
-                self.tell_state(EngineState::Starting, facts, None);
+                self.report_state(EngineState::Starting, facts, None);
                 self.restart(None).await?;
-                self.release_proxies(look).await?;
+                self.release_proxies(assignment).await?;
             }
             RenewalStep::HandOver => {
-                look.change(&self.host, None, |now| {
-                    if now.order == instance.order && now.settings == *settings {
-                        now.order = Some(Order::HandOver);
-                    }
-                })
-                .await?;
+                assignment
+                    .change(&self.host, None, |now| {
+                        if now.order == instance.order && now.settings == *settings {
+                            now.order = Some(Order::HandOver);
+                        }
+                    })
+                    .await?;
             }
         }
         Ok(Some(Progress::Done))
     }
 
     /// Restarts a reader of a Multi-AZ DB cluster when a user has ordered it.
-    async fn restart_reader(&mut self, look: &Look) -> Result<Option<Progress>, StepError> {
+    async fn restart_reader(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<Option<Progress>, StepError> {
         let zone = Some(self.host.config.node.zone());
-        let form = look.instance().cluster.as_ref();
+        let form = assignment.instance().cluster.as_ref();
         if form.is_none_or(|form| form.restart != zone) {
             return Ok(None);
         }
-        if self.awaits_proxies(look).await? {
+        if self.awaits_proxies(assignment).await? {
             return Ok(Some(Progress::Waiting));
         }
-        look.change(&self.host, None, |instance| {
-            if let Some(form) = &mut instance.cluster {
-                form.restart = None;
-            }
-        })
-        .await?;
+        assignment
+            .change(&self.host, None, |instance| {
+                if let Some(form) = &mut instance.cluster {
+                    form.restart = None;
+                }
+            })
+            .await?;
         self.restart(None).await?;
-        self.release_proxies(look).await?;
+        self.release_proxies(assignment).await?;
         Ok(Some(Progress::Done))
     }
 
     /// Opens a read replica's endpoint; restarts its engine on order.
-    pub(super) async fn open_replica(&mut self, look: &Look) -> Result<bool, StepError> {
-        let instance = look.instance();
+    pub(super) async fn open_replica(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError> {
+        let instance = assignment.instance();
         let epoch = instance.topology.epoch;
         if !instance.topology.is_serving() || !instance.topology.is_followable() || self.rebooting {
             let digest = self
@@ -121,17 +133,18 @@ impl Member {
                 .unwrap_or_default();
             let rebooted = self.rebooting;
             let node = self.host.config.node.clone();
-            look.change(&self.host, None, |instance| {
-                if !instance.topology.serve(&node, epoch) {
-                    return;
-                }
-                instance.topology.become_followable(epoch);
-                if rebooted && instance.order == Some(Order::Reboot) {
-                    instance.order = None;
-                }
-                instance.parameters_applied = instance.parameters_applied.restarted(&digest);
-            })
-            .await?;
+            assignment
+                .change(&self.host, None, |instance| {
+                    if !instance.topology.serve(&node, epoch) {
+                        return;
+                    }
+                    instance.topology.become_followable(epoch);
+                    if rebooted && instance.order == Some(Order::Reboot) {
+                        instance.order = None;
+                    }
+                    instance.parameters_applied = instance.parameters_applied.restarted(&digest);
+                })
+                .await?;
             self.rebooting = false;
             return Ok(true);
         }

@@ -17,7 +17,7 @@ use crate::model::Instance;
 const SENDING: Duration = Duration::from_millis(50);
 /// How long its successor waits for its end.
 const RECEIVING_MAX: Duration = Duration::from_millis(300);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_EVERY: Duration = Duration::from_millis(5);
 
 fn is_planned(instance: &Instance) -> bool {
     let failover = instance.topology.failover.as_ref();
@@ -37,7 +37,7 @@ pub(super) async fn receive_rest(instance: &Instance, server: &Server) {
     let until = Instant::now() + RECEIVING_MAX;
     while is_planned(instance) && Instant::now() < until {
         match server.is_streaming().await {
-            Ok(true) => sleep(LOOK_EVERY).await,
+            Ok(true) => sleep(POLL_EVERY).await,
             Ok(false) => return,
             Err(error) => {
                 return tracing::debug!(%error, "a standby does not tell whether it still receives");

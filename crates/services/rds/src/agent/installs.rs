@@ -7,8 +7,8 @@ use quorate_mysql::{MysqlHost, MysqlInstall, lacks_tokens};
 use quorate_postgres::PostgresInstall;
 
 use crate::agent::host::AgentHost;
-use crate::catalogue::{PRELOAD_LIBRARIES, Program};
 use crate::model::{EngineVersion, Host};
+use crate::offerings::{PRELOAD_LIBRARIES, Program};
 
 /// The engines found on a host. Where one has none, the node runs none of it and says so.
 #[derive(Debug, Clone, Default)]

@@ -10,8 +10,8 @@ use quorate_engines::{EngineError, MemberPaths};
 use quorate_mysql::{BinlogFile, BinlogLeg};
 use tokio::task::spawn_blocking;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::snapshot::SnapshotError;
 use crate::model::RestoreLog;
@@ -138,7 +138,7 @@ impl Member {
     /// Lays down the archived log for a replay on the copy at `place`.
     pub(super) async fn lay_log(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         log: &RestoreLog,
         layout: Layout<'_>,
@@ -147,7 +147,7 @@ impl Member {
             SnapshotError::Engine(e) => StepError::Engine(e),
             other => StepError::Configuration(format!("the log was not restored: {other}")),
         };
-        tracing::info!(instance = %look.id(), to = ?log.to, "the archived log is replayed");
+        tracing::info!(instance = %assignment.id(), to = ?log.to, "the archived log is replayed");
         self.prepare_place(place)?;
         let archive = self.archive().map_err(failed)?;
         lay_log(&archive, log, place.root(), layout)

@@ -3,10 +3,10 @@
 use quorate_control::Progress;
 use quorate_engines::{SettingsTaken, SqlServer};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::engine::Server;
 use crate::agent::facts::lineage;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::model::{
     EngineState, EventCategory, Instance, MemberReport, MemberState, Order, ParametersApplied,
@@ -16,14 +16,18 @@ use crate::proxies::Interruption;
 
 impl Member {
     /// One round: serve, keep slots, parameters and credentials as asked, keep in step with the standby.
-    pub(crate) async fn supervise_leader(&mut self, look: &Look) -> Result<Progress, StepError> {
+    pub(crate) async fn supervise_leader(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<Progress, StepError> {
         let Some(server) = self.engine.as_ref().map(|engine| engine.server.clone()) else {
             return Ok(Progress::Done);
         };
-        self.note_address(look, server.address().await).await?;
-        let instance = look.instance();
+        self.note_address(assignment, server.address().await)
+            .await?;
+        let instance = assignment.instance();
         if !instance.topology.is_serving() || self.rebooting {
-            self.begin_to_serve(look, &server).await?;
+            self.begin_to_serve(assignment, &server).await?;
             return Ok(Progress::Done);
         }
         if instance.order == Some(Order::Reboot) {
@@ -36,35 +40,36 @@ impl Member {
             self.restart(instance.order.as_ref()).await?;
             return Ok(Progress::Done);
         }
-        self.set_state(look, MemberState::Running, None).await?;
+        self.set_state(assignment, MemberState::Running, None)
+            .await?;
         if let Some(why) = self.restarts_as {
-            self.serve_again(look, &server, why).await?;
+            self.serve_again(assignment, &server, why).await?;
             self.restarts_as = None;
         }
         if !instance.topology.is_followable() {
             // Its checkpoint and its archive can wait until the other failovers on this node are done.
             let polling = self.host.lease.polling();
             if polling.is_crowded() && polling.is_alert(|_| true) {
-                self.tell_leading(look);
+                self.tell_leading(assignment);
                 return Ok(Progress::Waiting);
             }
-            self.become_followable(look, &server).await?;
+            self.become_followable(assignment, &server).await?;
             return Ok(Progress::Done);
         }
-        if self.keep_version(look).await? {
+        if self.keep_version(assignment).await? {
             return Ok(Progress::Done);
         }
-        self.keep_snapshots(look).await?;
-        if self.keep_upgrade(look, server.clone()).await? {
+        self.keep_snapshots(assignment).await?;
+        if self.keep_upgrade(assignment, server.clone()).await? {
             return Ok(Progress::Done);
         }
-        server.lead_round(self, look).await
+        server.lead_round(self, assignment).await
     }
 
-    pub(crate) fn tell_leading(&mut self, look: &Look) {
+    pub(crate) fn tell_leading(&mut self, assignment: &Assignment) {
         self.tell(MemberReport {
             engine: EngineState::Leading,
-            epoch: look.instance().topology.epoch,
+            epoch: assignment.instance().topology.epoch,
             streaming: false,
             lag_bytes: None,
             lag_ms: None,
@@ -76,19 +81,23 @@ impl Member {
     }
 
     /// Makes sure of the roles, then tells the catalog that the engine serves: endpoints open with that.
-    async fn begin_to_serve(&mut self, look: &Look, server: &Server) -> Result<(), StepError> {
-        let settings = &look.instance().settings;
-        let first_start = look.instance().credentials_applied.is_none();
+    async fn begin_to_serve(
+        &mut self,
+        assignment: &Assignment,
+        server: &Server,
+    ) -> Result<(), StepError> {
+        let settings = &assignment.instance().settings;
+        let first_start = assignment.instance().credentials_applied.is_none();
         if first_start && !self.bootstrapped {
-            server.make_accounts(self, look).await?;
+            server.make_accounts(self, assignment).await?;
         } else {
-            if look.instance().was_upgraded {
-                server.renew_roles(self, look).await?;
+            if assignment.instance().was_upgraded {
+                server.renew_roles(self, assignment).await?;
             }
-            keep_up_if_it_can(server.as_ref(), look).await;
+            keep_up_if_it_can(server.as_ref(), assignment).await;
         }
         // Users cannot remove the publications and subscriptions that came with a backup.
-        if look.instance().restore.is_some()
+        if assignment.instance().restore.is_some()
             && let Err(error) = server.cutover().unlink().await
         {
             tracing::warn!(%error, "a restored database may keep objects of a blue/green deployment");
@@ -101,29 +110,30 @@ impl Member {
             .unwrap_or_default();
         let fingerprint = settings.master_verifier.fingerprint();
         let node = self.host.config.node.clone();
-        let epoch = look.instance().topology.epoch;
+        let epoch = assignment.instance().topology.epoch;
         let rebooted = self.rebooting;
-        let completed = look.instance().topology.failover.is_some();
+        let completed = assignment.instance().topology.failover.is_some();
         let message = if settings.multi_az {
             "Multi-AZ instance failover completed"
         } else {
             "The DB instance has moved to another host"
         };
         let told = completed.then_some((message, EventCategory::Failover));
-        look.change(&self.host, told, |instance| {
-            if !instance.topology.serve(&node, epoch) {
-                return;
-            }
-            if first_start {
-                instance.credentials_applied = Some(fingerprint.clone());
-            }
-            instance.restore = None;
-            if rebooted && instance.order == Some(Order::Reboot) {
-                instance.order = None;
-            }
-            instance.parameters_applied = instance.parameters_applied.restarted(&digest);
-        })
-        .await?;
+        assignment
+            .change(&self.host, told, |instance| {
+                if !instance.topology.serve(&node, epoch) {
+                    return;
+                }
+                if first_start {
+                    instance.credentials_applied = Some(fingerprint.clone());
+                }
+                instance.restore = None;
+                if rebooted && instance.order == Some(Order::Reboot) {
+                    instance.order = None;
+                }
+                instance.parameters_applied = instance.parameters_applied.restarted(&digest);
+            })
+            .await?;
         self.rebooting = false;
         self.restarts_as = None;
         let keeps_positions = std::mem::take(&mut self.mirroring.has_taken_over);
@@ -131,7 +141,8 @@ impl Member {
             && !keeps_positions
             && let Some(warning) = server.warning_for_log_readers().await?
         {
-            look.tell(&self.host, warning, EventCategory::Notification)
+            assignment
+                .tell(&self.host, warning, EventCategory::Notification)
                 .await?;
         }
         Ok(())
@@ -140,22 +151,22 @@ impl Member {
     /// The steps for an engine that was restarted in place.
     async fn serve_again(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Server,
         why: &str,
     ) -> Result<(), StepError> {
-        keep_up_if_it_can(server.as_ref(), look).await;
-        if look.instance().status != Status::Available {
+        keep_up_if_it_can(server.as_ref(), assignment).await;
+        if assignment.instance().status != Status::Available {
             return Ok(());
         }
         let message = format!("DB instance restarted: {why}");
         let told = Some((message.as_str(), EventCategory::Availability));
-        look.write(&self.host, told, true, |_| {}).await
+        assignment.write(&self.host, told, true, |_| {}).await
     }
 
     /// Records the version that the engine runs, where its host had another one than the record says.
-    pub(crate) async fn keep_version(&self, look: &Look) -> Result<bool, StepError> {
-        let recorded = &look.instance().settings.engine_version;
+    pub(crate) async fn keep_version(&self, assignment: &Assignment) -> Result<bool, StepError> {
+        let recorded = &assignment.instance().settings.engine_version;
         let Some(taken) = self.engine.as_ref().map(|engine| &engine.version) else {
             return Ok(false);
         };
@@ -163,35 +174,45 @@ impl Member {
             return Ok(false);
         };
         let (message, category) = taken.told("Database instance");
-        look.change(&self.host, Some((&message, category)), |instance| {
-            if instance.settings.engine_version == *recorded {
-                runs.clone_into(&mut instance.settings.engine_version);
-            }
-        })
-        .await?;
+        assignment
+            .change(&self.host, Some((&message, category)), |instance| {
+                if instance.settings.engine_version == *recorded {
+                    runs.clone_into(&mut instance.settings.engine_version);
+                }
+            })
+            .await?;
         Ok(true)
     }
 
     /// Lets others follow, and writes that they may.
-    async fn become_followable(&mut self, look: &Look, server: &Server) -> Result<(), StepError> {
-        server.admit_followers(self, look).await?;
-        let own = lineage(look.instance());
-        look.change(&self.host, None, |instance| {
-            instance.topology.become_followable(own.epoch);
-        })
-        .await
+    async fn become_followable(
+        &mut self,
+        assignment: &Assignment,
+        server: &Server,
+    ) -> Result<(), StepError> {
+        server.admit_followers(self, assignment).await?;
+        let own = lineage(assignment.instance());
+        assignment
+            .change(&self.host, None, |instance| {
+                instance.topology.become_followable(own.epoch);
+            })
+            .await
     }
 
     /// Writes how far the engine has taken the parameters with this digest, when that is news.
     pub(crate) async fn note_parameters(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         digest: String,
         taken: SettingsTaken,
     ) -> Result<bool, StepError> {
-        let applied =
-            ParametersApplied::of(digest, taken, look.group.as_ref(), &self.starts.withheld);
-        let before = &look.instance().parameters_applied;
+        let applied = ParametersApplied::of(
+            digest,
+            taken,
+            assignment.group.as_ref(),
+            &self.starts.withheld,
+        );
+        let before = &assignment.instance().parameters_applied;
         if *before == applied {
             return Ok(false);
         }
@@ -199,20 +220,21 @@ impl Member {
         let told = news
             .as_deref()
             .map(|news| (news, EventCategory::ConfigurationChange));
-        look.change(&self.host, told, |instance| {
-            instance.parameters_applied = applied.clone()
-        })
-        .await?;
+        assignment
+            .change(&self.host, told, |instance| {
+                instance.parameters_applied = applied.clone()
+            })
+            .await?;
         Ok(true)
     }
 
     /// Has the engine take the password that is asked for, when it has another one. True when it had.
     pub(crate) async fn keep_password(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &dyn SqlServer,
     ) -> Result<bool, StepError> {
-        let instance: &Instance = look.instance();
+        let instance: &Instance = assignment.instance();
         let fingerprint = instance.settings.master_verifier.fingerprint();
         if instance.credentials_applied.as_ref() == Some(&fingerprint) {
             return Ok(false);
@@ -221,23 +243,24 @@ impl Member {
         server
             .set_master_password(&settings.master_username, settings.master_verifier.expose())
             .await?;
-        look.change(&self.host, None, |instance| {
-            instance.credentials_applied = Some(fingerprint.clone());
-        })
-        .await?;
+        assignment
+            .change(&self.host, None, |instance| {
+                instance.credentials_applied = Some(fingerprint.clone());
+            })
+            .await?;
         Ok(true)
     }
 }
 
-pub(super) fn room_is_below(path: &std::path::Path, bytes: u64) -> bool {
+pub(super) fn space_is_below(path: &std::path::Path, bytes: u64) -> bool {
     nix::sys::statvfs::statvfs(path)
         .is_ok_and(|fs| fs.blocks_available() * fs.fragment_size() < bytes)
 }
 
 /// An earlier version may have made the engine's data. An engine that cannot be changed serves all the same.
-pub(crate) async fn keep_up_if_it_can(server: &dyn SqlServer, look: &Look) {
+pub(crate) async fn keep_up_if_it_can(server: &dyn SqlServer, assignment: &Assignment) {
     if let Err(error) = server
-        .keep_up(&look.instance().settings.master_username)
+        .keep_up(&assignment.instance().settings.master_username)
         .await
     {
         tracing::warn!(%error, "objects that an earlier version created in the engine could not be updated");

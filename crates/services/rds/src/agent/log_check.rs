@@ -13,10 +13,10 @@ use quorate_control::NodeRecord;
 use quorate_engines::EngineError;
 use quorate_region::transport::{Requester, Router};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::facts::lineage;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::member::CopyFacts;
 use crate::model::Behind;
@@ -47,23 +47,24 @@ async fn standby_end(
     host: &Arc<AgentHost>,
     resource_id: &str,
 ) -> Result<Option<LogEnd>, StepError> {
-    let Some(look) = Look::at(&host.catalog, resource_id)? else {
+    let Some(assignment) = Assignment::at(&host.catalog, resource_id)? else {
         return Ok(None);
     };
     let member = super::run::member(host, resource_id)?;
-    if member.copy(look.instance())? != CopyFacts::Followed(lineage(look.instance())) {
+    if member.copy(assignment.instance())? != CopyFacts::Followed(lineage(assignment.instance())) {
         return Ok(None);
     }
-    look.engine().log_end(&member, &look).await
+    assignment.engine().log_end(&member, &assignment).await
 }
 
 impl Member {
     /// Marks the primary's copy as behind if its log is. True if it did.
-    pub(super) async fn mark_if_behind(&self, look: &Look) -> Result<bool, StepError> {
-        let topology = &look.instance().topology;
+    pub(super) async fn mark_if_behind(&self, assignment: &Assignment) -> Result<bool, StepError> {
+        let topology = &assignment.instance().topology;
         let is_behind = async {
             Ok::<_, StepError>(
-                self.is_behind_archive(look).await? || self.is_behind_standby(look).await?,
+                self.is_behind_archive(assignment).await?
+                    || self.is_behind_standby(assignment).await?,
             )
         };
         // An engine that this process has just stopped in order has lost nothing.
@@ -75,39 +76,45 @@ impl Member {
             Ok(false) => return Ok(false),
             // A crash can leave files that only the engine's recovery understands.
             Err(error) => {
-                tracing::warn!(instance = %look.id(), %error, "the primary's log cannot be compared before its start");
+                tracing::warn!(instance = %assignment.id(), %error, "the primary's log cannot be compared before its start");
                 return Ok(false);
             }
         }
-        look.change(&self.host, None, |instance| {
-            instance
-                .topology
-                .fall_behind(&self.host.config.node, Behind::Log);
-            instance.drop_reboot_if_behind();
-        })
-        .await?;
+        assignment
+            .change(&self.host, None, |instance| {
+                instance
+                    .topology
+                    .fall_behind(&self.host.config.node, Behind::Log);
+                instance.drop_reboot_if_behind();
+            })
+            .await?;
         Ok(true)
     }
 
-    async fn is_behind_archive(&self, look: &Look) -> Result<bool, StepError> {
+    async fn is_behind_archive(&self, assignment: &Assignment) -> Result<bool, StepError> {
         let backup = self
             .backup()?
             .map(|stored| stored.record)
             .unwrap_or_default();
         let is_own = backup
             .archiver
-            .is_some_and(|archiver| archiver.epoch == look.instance().topology.epoch);
+            .is_some_and(|archiver| archiver.epoch == assignment.instance().topology.epoch);
         match open_chain(&backup.chains)
             .and(backup.end)
             .filter(|_| is_own)
         {
-            Some(archived) => look.engine().ends_before(self, look, &archived).await,
+            Some(archived) => {
+                assignment
+                    .engine()
+                    .ends_before(self, assignment, &archived)
+                    .await
+            }
             None => Ok(false),
         }
     }
 
-    async fn is_behind_standby(&self, look: &Look) -> Result<bool, StepError> {
-        let topology = &look.instance().topology;
+    async fn is_behind_standby(&self, assignment: &Assignment) -> Result<bool, StepError> {
+        let topology = &assignment.instance().topology;
         let Some((standby, _)) = topology.standby().filter(|_| topology.in_sync) else {
             return Ok(false);
         };
@@ -130,14 +137,14 @@ impl Member {
             );
             match answer.await {
                 Ok(Some(theirs)) => {
-                    return Ok(look
+                    return Ok(assignment
                         .engine()
-                        .log_end(self, look)
+                        .log_end(self, assignment)
                         .await?
                         .is_some_and(|own| own < theirs));
                 }
                 answer if Instant::now() >= deadline => {
-                    tracing::warn!(instance = %look.id(), ?answer, "the standby has not reported the end of its log");
+                    tracing::warn!(instance = %assignment.id(), ?answer, "the standby has not reported the end of its log");
                     return Ok(false);
                 }
                 _ => tokio::time::sleep(RETRY).await,

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_control::{Catalog, gateway_names};
-use quorate_engines::logins::{DeskAddress, Judge, LoginDesk, LoginQuestion, TokenLogins};
+use quorate_engines::logins::{Authorizer, DeskAddress, LoginDesk, LoginQuestion, TokenLogins};
 use quorate_engines::{EngineAccount, EngineError};
 use quorate_postgres::PostgresInstall;
 use quorate_wire::access::Need;
@@ -93,19 +93,19 @@ impl AgentHost {
     pub async fn answer_logins(self: Arc<Self>) {
         let Some(logins) = &self.logins else { return };
         let host = self.clone();
-        let judge: Judge = Arc::new(move |asked| {
-            let judged = host.judge(asked);
-            if let Err(why) = &judged {
+        let authorize: Authorizer = Arc::new(move |asked| {
+            let authorized = host.authorize(asked);
+            if let Err(why) = &authorized {
                 tracing::info!(member = asked.member, user = asked.user, %why, "a token was refused");
             }
-            judged
+            authorized
         });
-        if let Err(error) = logins.desk.answer(judge).await {
+        if let Err(error) = logins.desk.answer(authorize).await {
             tracing::error!(%error, "engines cannot verify tokens: IAM logins fail");
         }
     }
 
-    fn judge(&self, asked: LoginQuestion<'_>) -> Result<(), String> {
+    fn authorize(&self, asked: LoginQuestion<'_>) -> Result<(), String> {
         let logins = self
             .logins
             .as_ref()
@@ -130,7 +130,8 @@ impl AgentHost {
             authorities: &told.collect::<Vec<_>>(),
         };
         (logins.check)(asked.token, &expected, &|account| {
-            let (id, user) = (&ways.resource_id, asked.user);
+            let id = &ways.resource_id;
+            let user = asked.user;
             vec![Need::new(
                 "rds-db:connect",
                 format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),

@@ -35,7 +35,8 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
                 LogOwner::ClusterMember(id) => (&config.clusters, id),
             };
             let logs = LogFolder::new(members, id).ok_or("no member has this name")?;
-            let (node, piece) = (config.node.clone(), question.piece);
+            let node = config.node.clone();
+            let piece = question.piece;
             let reading = move || answer(&logs, &node, piece.as_ref());
             let answer = tokio::task::spawn_blocking(reading).await;
             answer
@@ -136,15 +137,16 @@ pub(crate) async fn keep(host: &AgentHost) {
     loop {
         let left_of_hour = Duration::from_millis(HOUR_MS - UnixMillis::now().0 % HOUR_MS);
         tokio::time::sleep(KEEP_EVERY.min(left_of_hour)).await;
-        let (folders, account) = (folders.clone(), host.account.clone());
+        let folders = folders.clone();
+        let account = host.account.clone();
         let looking = move || {
             folders
                 .iter()
                 .flat_map(|at| keep_all(at, &account))
                 .collect()
         };
-        let looked = tokio::task::spawn_blocking(looking).await;
-        let trouble: Vec<(PathBuf, EngineError)> = looked.expect("keeping logs does not panic");
+        let polled = tokio::task::spawn_blocking(looking).await;
+        let trouble: Vec<(PathBuf, EngineError)> = polled.expect("keeping logs does not panic");
         for (member, error) in &trouble {
             if !troubled.contains(member) {
                 let member = member.display();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_control::{Turn, key_of};
 use quorate_engines::{ExitKind, MemberPaths};
-use quorate_folders::FolderSeal;
+use quorate_folders::EncryptedFolder;
 use quorate_mysql::{Caveat, Source};
 use quorate_postgres::{SlotRecorder, SlotRetention};
 use tokio::sync::{Notify, watch};
@@ -118,7 +118,7 @@ pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
     pub(crate) resource_id: String,
     pub(crate) paths: MemberPaths,
-    pub(crate) folder_seal: FolderSeal,
+    pub(crate) encrypted_folder: EncryptedFolder,
     pub(crate) certificates: Certificates,
     pub(crate) engine: Option<Engine>,
     /// When the node's lease ends.
@@ -180,7 +180,7 @@ impl Member {
         };
         Member {
             lease: host.lease.watch(),
-            folder_seal: FolderSeal::new(
+            encrypted_folder: EncryptedFolder::new(
                 &host.catalog,
                 &host.lease,
                 &host.config.node,
@@ -240,8 +240,9 @@ impl Member {
         self.host
             .servers()
             .insert(self.resource_id.clone(), engine.server.clone());
-        let (server, room) = (engine.server.clone(), self.data.temporary_room.subscribe());
-        self.quota = Some(Quota::start(&self.host, &self.resource_id, server, room));
+        let server = engine.server.clone();
+        let space = self.data.temporary_space.subscribe();
+        self.quota = Some(Quota::start(&self.host, &self.resource_id, server, space));
         self.engine = Some(engine);
         self.crashed = false;
         self.storage_full = false;

@@ -13,9 +13,9 @@ use quorate_metrics::Subject;
 use crate::agent::disk::disk_of;
 use crate::agent::host::AgentHost;
 use crate::agent::quota::local_storage;
-use crate::catalogue::{InstanceClass, find_class};
 use crate::clusters::model::Cluster;
 use crate::model::{Instance, Role, cluster_named};
+use crate::offerings::{InstanceClass, find_class};
 
 /// The dimensions under which a DB instance is reported. `cluster` is its cluster's identifier, and whether it writes.
 #[must_use]
@@ -44,7 +44,8 @@ struct Named {
 pub async fn report_metrics(host: Arc<AgentHost>) {
     let mut watched: BTreeMap<(String, Instant), JoinSet<()>> = BTreeMap::new();
     loop {
-        let (servers, mut before) = (host.servers().clone(), std::mem::take(&mut watched));
+        let servers = host.servers().clone();
+        let mut before = std::mem::take(&mut watched);
         for (id, server) in servers {
             let key = (id.clone(), server.process().started());
             let task = before.remove(&key).unwrap_or_else(|| {
@@ -77,7 +78,8 @@ async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Wea
 
 /// None for a standby, which users do not see.
 fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogError> {
-    let (view, node) = (host.catalog.view(), &host.config.node);
+    let view = host.catalog.view();
+    let node = &host.config.node;
     let of_instance = |Stored { id, record, .. }: Stored<Instance>| {
         let leads = record.topology.role_of(node)? == Role::Primary;
         let subjects = match &record.cluster {
@@ -143,10 +145,8 @@ impl Last {
         at_s: u64,
     ) -> Result<(), EngineError> {
         let sample = |figures: &[_]| host.recorder.sample(&named.subjects, at_s, figures);
-        let (usage, machine) = (
-            server.process().usage().await?,
-            HostUsage::read().map_err(EngineError::io("measure the host"))?,
-        );
+        let usage = server.process().usage().await?;
+        let machine = HostUsage::read().map_err(EngineError::io("measure the host"))?;
         let started = server.process().started();
         let (since, before) = self
             .usage
@@ -193,11 +193,9 @@ impl Last {
             sample(&rates(before, now, since.elapsed().as_secs_f64()));
         }
         if named.is_aurora {
-            let (files, room) = (
-                server.temporary_files().await?,
-                local_storage(host, Some(&named.class)),
-            );
-            let free = (u64::from(room.gib) * room.gib_bytes)
+            let files = server.temporary_files().await?;
+            let space = local_storage(host, Some(&named.class));
+            let free = (u64::from(space.gib) * space.gib_bytes)
                 .saturating_sub(files.session_bytes + files.shared_bytes);
             sample(&[(
                 "FreeLocalStorage",
@@ -238,11 +236,9 @@ fn rates(
     let rise = |total: fn(Activity) -> Option<f64>| {
         Some(total(now)? - total(before)?).filter(|rise| *rise >= 0.0)
     };
-    let (hits, reads, writes) = (
-        rise(|it| Some(it.hits)),
-        rise(|it| Some(it.reads)),
-        rise(|it| it.writes),
-    );
+    let hits = rise(|it| Some(it.hits));
+    let reads = rise(|it| Some(it.reads));
+    let writes = rise(|it| it.writes);
     let latency = |time: fn(Activity) -> Option<IoTime>| {
         let (now, before) = time(now).zip(time(before))?;
         Some((now.seconds - before.seconds) / (now.operations - before.operations).max(1.0))

@@ -6,6 +6,7 @@
 //! Each step starts from what is on disk and in the catalog, so an agent that was killed goes on where it was.
 
 mod archiver;
+mod assignment;
 mod cancel;
 mod certificates;
 mod cutover;
@@ -26,7 +27,6 @@ mod leader;
 mod log_check;
 mod logins;
 pub(crate) mod logs;
-mod look;
 mod member;
 mod metrics;
 mod mysql;

@@ -13,16 +13,16 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn};
 use quorate_engines::{EngineError, SqlServer, TemporaryFiles};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::disk::disk_of;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::storage::time_to_fill;
-use crate::catalogue::InstanceClass;
 use crate::clusters::model::Cluster;
 use crate::decide::storage::Allocation;
-use crate::decide::temporary::TemporaryRoom;
+use crate::decide::temporary::TemporarySpace;
 use crate::events::instance_event;
 use crate::model::{Event, EventCategory};
+use crate::offerings::InstanceClass;
 
 const REST_MIN: Duration = Duration::from_millis(40);
 /// Measuring takes one part in so many of the time, unless that means a longer rest than `SLOW_REST`.
@@ -59,21 +59,21 @@ impl Quota {
         server: Arc<dyn SqlServer>,
         class: Option<&InstanceClass>,
     ) -> Quota {
-        let (_, room) = watch::channel(TemporaryRoom::beside(local_storage(host, class), 0));
-        Quota::start(host, resource_id, server, room)
+        let (_, space) = watch::channel(TemporarySpace::beside(local_storage(host, class), 0));
+        Quota::start(host, resource_id, server, space)
     }
 
     pub(super) fn start(
         host: &Arc<AgentHost>,
         resource_id: &str,
         server: Arc<dyn SqlServer>,
-        room: watch::Receiver<TemporaryRoom>,
+        space: watch::Receiver<TemporarySpace>,
     ) -> Quota {
         let watch = Watch {
             host: host.clone(),
             resource_id: resource_id.to_owned(),
             server,
-            room,
+            space,
             before: None,
             told_at: None,
             telling: JoinSet::new(),
@@ -88,7 +88,7 @@ struct Watch {
     host: Arc<AgentHost>,
     resource_id: String,
     server: Arc<dyn SqlServer>,
-    room: watch::Receiver<TemporaryRoom>,
+    space: watch::Receiver<TemporarySpace>,
     before: Option<TemporaryFiles>,
     told_at: Option<Instant>,
     /// Events on their way: a slow catalog must not hold the watch up.
@@ -119,11 +119,11 @@ impl Watch {
         let began = Instant::now();
         let files = self.server.temporary_files().await?;
         let took = began.elapsed();
-        let own = *self.room.borrow();
-        let room = disk_of(&self.host.config.folder).map_or(own, |disk| own.on(disk, files));
+        let own = *self.space.borrow();
+        let space = disk_of(&self.host.config.folder).map_or(own, |disk| own.on(disk, files));
         let before = self.before.replace(files).unwrap_or(files);
-        let bytes_max = room.session_bytes_max(files);
-        if !room.is_outgrown(before, files) {
+        let bytes_max = space.session_bytes_max(files);
+        if !space.is_outgrown(before, files) {
             let left = bytes_max.saturating_sub(files.session_bytes);
             // A busy server answers slowly, and needs the watch most.
             let thrift = if files == before {
@@ -143,7 +143,7 @@ impl Watch {
             };
             let mib = (files.session_bytes + files.shared_bytes) >> 20;
             let message = format!(
-                "Sessions were ended, because temporary files took {mib} MiB and {place} has no room for more."
+                "Sessions were ended, because temporary files took {mib} MiB and {place} has no space for more."
             );
             self.tell(message, EventCategory::LowStorage);
         }
@@ -154,7 +154,8 @@ impl Watch {
 
     fn tell(&mut self, message: String, category: EventCategory) {
         while self.telling.try_join_next().is_some() {}
-        let (host, resource_id) = (self.host.clone(), self.resource_id.clone());
+        let host = self.host.clone();
+        let resource_id = self.resource_id.clone();
         self.telling.spawn(async move {
             if let Err(error) = write_event(&host, &resource_id, &message, category).await {
                 tracing::warn!(resource = %resource_id, %error, %message, "an event was not recorded");
@@ -201,8 +202,8 @@ async fn write_event(
 
 /// The present name of a DB instance or a cluster's member; none if it was deleted.
 fn instance_name(host: &AgentHost, resource_id: &str) -> Result<Option<String>, CatalogError> {
-    if let Some(look) = Look::at(&host.catalog, resource_id)? {
-        return Ok(Some(look.id().to_owned()));
+    if let Some(assignment) = Assignment::at(&host.catalog, resource_id)? {
+        return Ok(Some(assignment.id().to_owned()));
     }
     let clusters = host.catalog.view().list::<Cluster>()?;
     let mut members = clusters

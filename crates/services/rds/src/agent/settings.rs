@@ -9,10 +9,10 @@ use quorate_engines::{EngineError, MemberPaths};
 use quorate_postgres::{PostgresConfig, Upstream};
 use rand::Rng;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::certificates::prepare_folder;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::member::UpstreamFacts;
 use crate::model::Instance;
@@ -52,18 +52,19 @@ impl Member {
     /// start may have failed, and whoever has no address is followed by nobody.
     pub(crate) async fn note_address(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         listen: SocketAddr,
     ) -> Result<(), StepError> {
         let node = self.host.config.node.clone();
-        let known = look.instance().topology.members.get(&node);
+        let known = assignment.instance().topology.members.get(&node);
         if known.is_none_or(|member| member.address == Some(listen)) {
             return Ok(());
         }
-        look.change(&self.host, None, |instance| {
-            instance.topology.set_address(&node, listen);
-        })
-        .await
+        assignment
+            .change(&self.host, None, |instance| {
+                instance.topology.set_address(&node, listen);
+            })
+            .await
     }
 
     /// Where the engine listens.
@@ -145,13 +146,14 @@ impl Member {
         if !wanted.token_logins {
             return TokenLogins::Off;
         }
-        let (version, master) = (&settings.engine_version, &settings.master_username);
+        let version = &settings.engine_version;
+        let master = &settings.master_username;
         self.host.token_logins(version, master, &self.resource_id)
     }
 
     /// Makes the folder ready and puts fresh certificates there.
     pub(crate) fn prepare_folder(&self) -> Result<(), EngineError> {
-        self.folder_seal.make()?;
+        self.encrypted_folder.make()?;
         self.prepare_place(&self.paths)
     }
 

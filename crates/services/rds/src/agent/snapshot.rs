@@ -10,8 +10,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, NodeRecord, Stored, Txn, Work, retry};
 use quorate_engines::EngineError;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::taking::{Attempt, Format, Taken, Wanted};
 use crate::events::{instance_snapshot_event, with_backup_event};
@@ -59,7 +59,10 @@ impl Drop for Taking {
 
 impl Member {
     /// Notes what came of the snapshot that was being taken, and begins the oldest that waits.
-    pub(crate) async fn keep_snapshots(&mut self, look: &Look) -> Result<(), StepError> {
+    pub(crate) async fn keep_snapshots(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
         if let Some(mut taking) = self.taking.take() {
             if !taking.task.is_finished() {
                 self.taking = Some(taking);
@@ -72,7 +75,8 @@ impl Member {
             self.note_taken(&taking.id, &taking.resource_id, object)
                 .await?;
             if let Some(wait) = wait {
-                look.tell(&self.host, &wait.to_string(), EventCategory::Backup)
+                assignment
+                    .tell(&self.host, &wait.to_string(), EventCategory::Backup)
                     .await?;
             }
         }
@@ -96,9 +100,9 @@ impl Member {
             return Ok(());
         };
         let resource_id = next.record.resource_id.clone();
-        match self.begin_taking(look, &next.record).await {
+        match self.begin_taking(assignment, &next.record).await {
             Ok(task) => {
-                tracing::info!(instance = %look.id(), snapshot = %next.id, "a snapshot is taken");
+                tracing::info!(instance = %assignment.id(), snapshot = %next.id, "a snapshot is taken");
                 let id = next.id;
                 self.taking = Some(Taking {
                     id,
@@ -113,7 +117,7 @@ impl Member {
 
     async fn begin_taking(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         snapshot: &Snapshot,
     ) -> Result<JoinHandle<Result<Taken, SnapshotError>>, SnapshotError> {
         let archive = self.archive()?;
@@ -129,7 +133,7 @@ impl Member {
         let backup = self.host.catalog.view().read(&self.resource_id);
         let backup: Option<Stored<InstanceBackup>> = backup.map_err(SnapshotError::Catalog)?;
         let backup = backup.map(|backup| backup.record).unwrap_or_default();
-        let backup = backup.since_upgrade(look.instance().topology.upgraded);
+        let backup = backup.since_upgrade(assignment.instance().topology.upgraded);
         let log_from = open_chain(&backup.chains).map(LogChain::end);
         let wanted = Wanted {
             snapshot,
@@ -137,7 +141,7 @@ impl Member {
             streams,
             archived: backup.end.as_ref(),
         };
-        let source = server.snapshot_source(self, look, wanted).await?;
+        let source = server.snapshot_source(self, assignment, wanted).await?;
         // A backup that a trial could not restore may be damaged.
         let is_suspect = backup.trial.is_some_and(|trial| trial.failure.is_some());
         let earlier = self.newest_in_packs()?.filter(|_| !is_suspect);

@@ -10,11 +10,11 @@ use quorate_engines::{EngineError, Limits};
 use quorate_postgres::Upstream;
 use tokio::time::Instant;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::catalogue::find_class;
 use crate::model::{EventCategory, Instance, MemberState, Order, ParameterGroup, Role};
+use crate::offerings::find_class;
 use crate::parameters::WantedParameters;
 use crate::withheld::Withheld;
 
@@ -50,9 +50,9 @@ pub(crate) struct Start {
 
 impl Starts {
     /// Whether the next try is not due yet.
-    pub(crate) fn rests(&self, look: &Look) -> bool {
+    pub(crate) fn rests(&self, assignment: &Assignment) -> bool {
         let is_due = self.rest_until.is_none_or(|until| Instant::now() >= until);
-        !is_due && self.tried == wish(look.instance(), look.group.as_ref())
+        !is_due && self.tried == wish(assignment.instance(), assignment.group.as_ref())
     }
 
     fn failed(&mut self, wish: String) -> Duration {
@@ -86,16 +86,25 @@ fn wish(instance: &Instance, group: Option<&ParameterGroup>) -> String {
 
 impl Member {
     /// Starts the engine, if need be without the parameters that keep it from starting.
-    pub(crate) async fn start(&mut self, look: &Look, start: &Start) -> Result<(), StepError> {
-        let digest = look.wanted()?.digest();
+    pub(crate) async fn start(
+        &mut self,
+        assignment: &Assignment,
+        start: &Start,
+    ) -> Result<(), StepError> {
+        let digest = assignment.wanted()?.digest();
         let engine = loop {
             let without = self.starts.withheld.names(&digest);
-            match look.engine().launch(self, look, start, &without).await {
+            match assignment
+                .engine()
+                .launch(self, assignment, start, &without)
+                .await
+            {
                 Err(StepError::Engine(error))
-                    if self
-                        .starts
-                        .withheld
-                        .try_others(&digest, look.group.as_ref(), &error) => {}
+                    if self.starts.withheld.try_others(
+                        &digest,
+                        assignment.group.as_ref(),
+                        &error,
+                    ) => {}
                 launched => break launched?,
             }
         };
@@ -103,9 +112,10 @@ impl Member {
         self.starts.came_up();
         self.adopt(engine);
         if let Some(trouble) = self.starts.withheld.trouble().filter(|_| is_news) {
-            tracing::warn!(instance = %look.id(), %trouble, "parameters are left out");
-            if self.speaks_for(look) {
-                look.tell(&self.host, &trouble, EventCategory::Failure)
+            tracing::warn!(instance = %assignment.id(), %trouble, "parameters are left out");
+            if self.speaks_for(assignment) {
+                assignment
+                    .tell(&self.host, &trouble, EventCategory::Failure)
                     .await?;
             }
         }
@@ -113,21 +123,22 @@ impl Member {
     }
 
     /// A standby that does not start with a new class or version cannot take over: the primary restarts in place.
-    async fn give_up_renewal(&self, look: &Look) -> Result<(), StepError> {
-        if look.instance().order != Some(Order::RenewStandby) {
+    async fn give_up_renewal(&self, assignment: &Assignment) -> Result<(), StepError> {
+        if assignment.instance().order != Some(Order::RenewStandby) {
             return Ok(());
         }
-        look.change(&self.host, None, |instance| {
-            if instance.order == Some(Order::RenewStandby) {
-                instance.order = Some(Order::Reboot);
-            }
-        })
-        .await
+        assignment
+            .change(&self.host, None, |instance| {
+                if instance.order == Some(Order::RenewStandby) {
+                    instance.order = Some(Order::Reboot);
+                }
+            })
+            .await
     }
 
     /// Whether what happens to this member happens to the instance.
-    fn speaks_for(&self, look: &Look) -> bool {
-        let topology = &look.instance().topology;
+    fn speaks_for(&self, assignment: &Assignment) -> bool {
+        let topology = &assignment.instance().topology;
         topology.role_of(&self.host.config.node) == Some(Role::Primary)
     }
 
@@ -140,8 +151,8 @@ impl Member {
         if !is_its_own || self.engine.is_some() {
             return;
         }
-        let look = match Look::at(&self.host.catalog, &self.resource_id) {
-            Ok(Some(look)) => look,
+        let assignment = match Assignment::at(&self.host.catalog, &self.resource_id) {
+            Ok(Some(assignment)) => assignment,
             Ok(None) => return,
             Err(e) => {
                 tracing::warn!(resource = %self.resource_id, error = %e, "the record cannot be read");
@@ -150,20 +161,20 @@ impl Member {
         };
         let failing_for = self
             .starts
-            .failed(wish(look.instance(), look.group.as_ref()));
+            .failed(wish(assignment.instance(), assignment.group.as_ref()));
         let is_final = matches!(error, StepError::Version(_)) || failing_for >= FAILED_AFTER;
         let is_full = matches!(error, StepError::Engine(EngineError::NoSpace { .. }));
-        if is_final && let Err(e) = self.give_up_renewal(&look).await {
+        if is_final && let Err(e) = self.give_up_renewal(&assignment).await {
             tracing::debug!(error = %e, "a change waits for a standby that does not start");
         }
-        if !is_final || is_full || !self.speaks_for(&look) {
+        if !is_final || is_full || !self.speaks_for(&assignment) {
             return;
         }
         let message = format!("The DB instance does not start: {}", error.reason());
         let told = Some((message.as_str(), EventCategory::Failure));
-        if let Err(e) = self.set_state(&look, MemberState::Failed, told).await {
+        if let Err(e) = self.set_state(&assignment, MemberState::Failed, told).await {
             // The next try that fails says it.
-            tracing::warn!(instance = %look.id(), error = %e, "a failure was not recorded");
+            tracing::warn!(instance = %assignment.id(), error = %e, "a failure was not recorded");
         }
     }
 }

@@ -7,8 +7,8 @@ use tokio::task::JoinHandle;
 
 use quorate_engines::{EngineError, SqlServer};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 
 /// The gathering of statistics. Ends when it is dropped.
@@ -50,10 +50,10 @@ impl Member {
     /// Has statistics gathered after an upgrade, while clients work; from the start again when that is cut short.
     pub(super) async fn keep_statistics(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: Arc<dyn SqlServer>,
     ) -> Result<(), StepError> {
-        if !look.instance().was_upgraded {
+        if !assignment.instance().was_upgraded {
             return Ok(());
         }
         let Some(analyzing) = &mut self.analyzing else {
@@ -67,8 +67,9 @@ impl Member {
         if !over? {
             return Ok(());
         }
-        tracing::info!(instance = %look.id(), "statistics are gathered after the upgrade");
-        look.change(&self.host, None, |instance| instance.was_upgraded = false)
+        tracing::info!(instance = %assignment.id(), "statistics are gathered after the upgrade");
+        assignment
+            .change(&self.host, None, |instance| instance.was_upgraded = false)
             .await
     }
 }

@@ -7,9 +7,9 @@ use quorate_control::Progress;
 use quorate_engines::{MemberRole, StopMode};
 use quorate_postgres::Upstream;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::hand_over::{receive_rest, send_rest};
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::starts::Start;
 use crate::agent::sync::StandbyLife;
@@ -26,74 +26,81 @@ impl Member {
     /// Does one step.
     pub(crate) async fn perform(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         step: MemberStep,
     ) -> Result<Progress, StepError> {
-        if self.pause_follower(look, facts, &step).await? {
+        if self.pause_follower(assignment, facts, &step).await? {
             return Ok(Progress::Waiting);
         }
-        let engine = look.engine();
+        let engine = assignment.engine();
         match step {
-            MemberStep::Stop => self.stop_engine(look, facts).await?,
-            MemberStep::Remove => return self.remove(look, facts).await,
-            MemberStep::Initialize => self.initialize(look, facts).await?,
+            MemberStep::Stop => self.stop_engine(assignment, facts).await?,
+            MemberStep::Remove => return self.remove(assignment, facts).await,
+            MemberStep::Initialize => self.initialize(assignment, facts).await?,
             MemberStep::Copy(upstream) => {
-                self.report_lost_copy(look).await?;
-                return engine.copy(self, look, &upstream).await;
+                self.report_lost_copy(assignment).await?;
+                return engine.copy(self, assignment, &upstream).await;
             }
             MemberStep::Turn(upstream) => {
-                self.mark(look, &upstream.lineage, MemberRole::Standby)?;
+                self.mark(assignment, &upstream.lineage, MemberRole::Standby)?;
             }
-            MemberStep::Realign(upstream) => engine.realign(self, look, facts, &upstream).await?,
+            MemberStep::Realign(upstream) => {
+                engine.realign(self, assignment, facts, &upstream).await?
+            }
             // A copy that no server starts on may have gone on where its source's successor did not: it is made anew like one
             // that gets no stream.
-            MemberStep::StartFollower(Some(_)) if self.starts.rests(look) => {
-                return engine.watch_unstarted(self, look, facts).await;
+            MemberStep::StartFollower(Some(_)) if self.starts.rests(assignment) => {
+                return engine.watch_unstarted(self, assignment, facts).await;
             }
-            MemberStep::StartLeader | MemberStep::StartFollower(_) if self.starts.rests(look) => {
+            MemberStep::StartLeader | MemberStep::StartFollower(_)
+                if self.starts.rests(assignment) =>
+            {
                 return Ok(Progress::Waiting);
             }
-            MemberStep::StartLeader => self.start_leader(look, facts).await?,
+            MemberStep::StartLeader => self.start_leader(assignment, facts).await?,
             MemberStep::StartFollower(upstream) => {
                 self.is_loss_reported = false;
-                self.start_follower(look, upstream).await?;
+                self.start_follower(assignment, upstream).await?;
             }
-            MemberStep::Upgrade => return self.go_on_upgrading(look, facts).await,
-            MemberStep::Promote => self.promote(look, facts).await?,
-            MemberStep::ReportDown => self.report_down(look, facts).await?,
-            MemberStep::Supervise if facts.leads => return self.supervise_leader(look).await,
-            MemberStep::Supervise => return self.supervise_follower(look, facts).await,
+            MemberStep::Upgrade => return self.go_on_upgrading(assignment, facts).await,
+            MemberStep::Promote => self.promote(assignment, facts).await?,
+            MemberStep::ReportDown => self.report_down(assignment, facts).await?,
+            MemberStep::Supervise if facts.leads => return self.supervise_leader(assignment).await,
+            MemberStep::Supervise => return self.supervise_follower(assignment, facts).await,
             MemberStep::Wait(why) => {
-                self.note_stopped(look, facts).await?;
-                self.tell_state(EngineState::Down, facts, Some(why));
+                self.note_stopped(assignment, facts).await?;
+                self.report_state(EngineState::Down, facts, Some(why));
                 return Ok(Progress::Waiting);
             }
-            MemberStep::Lost(_) if !facts.failed && !self.is_newest(look).await? => {}
+            MemberStep::Lost(_) if !facts.failed && !self.is_newest(assignment).await? => {}
             MemberStep::Lost(why) => {
-                self.tell_state(EngineState::Down, facts, Some(why));
+                self.report_state(EngineState::Down, facts, Some(why));
                 self.set_state(
-                    look,
+                    assignment,
                     MemberState::Failed,
                     Some((why, EventCategory::Failure)),
                 )
                 .await?;
                 if facts.in_sync {
-                    self.report_down(look, facts).await?;
+                    self.report_down(assignment, facts).await?;
                 }
                 return Ok(Progress::Waiting);
             }
-            MemberStep::Resume => self.mark(look, &facts.own, MemberRole::Primary)?,
-            MemberStep::Rebuild => drop(self.begin_another_life(look).await?),
-            MemberStep::Found => self.set_state(look, MemberState::Building, None).await?,
+            MemberStep::Resume => self.mark(assignment, &facts.own, MemberRole::Primary)?,
+            MemberStep::Rebuild => drop(self.begin_another_life(assignment).await?),
+            MemberStep::Found => {
+                self.set_state(assignment, MemberState::Building, None)
+                    .await?
+            }
         }
         Ok(Progress::Done)
     }
 
     /// Whether no other member or epoch has been written since. Data may be newer than what a node sees that has just started.
-    async fn is_newest(&self, look: &Look) -> Result<bool, StepError> {
-        let newest = self.host.catalog.read::<Instance>(look.id()).await?;
-        let seen = &look.instance().topology;
+    async fn is_newest(&self, assignment: &Assignment) -> Result<bool, StepError> {
+        let newest = self.host.catalog.read::<Instance>(assignment.id()).await?;
+        let seen = &assignment.instance().topology;
         Ok(newest.is_some_and(|newest| newest.record.topology == *seen))
     }
 
@@ -123,9 +130,13 @@ impl Member {
         Ok(Progress::Gone)
     }
 
-    async fn stop_engine(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
+    async fn stop_engine(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
         if let Some(engine) = self.engine.as_ref().filter(|engine| engine.leads) {
-            send_rest(look.instance(), &engine.server).await?;
+            send_rest(assignment.instance(), &engine.server).await?;
         }
         // A leader that was replaced has nothing left to say; one that is stopped on request says it all.
         let mode = if facts.desired == Desired::Running {
@@ -134,12 +145,17 @@ impl Member {
             StopMode::Fast
         };
         self.end_engine(mode).await;
-        self.note_stopped(look, facts).await
+        self.note_stopped(assignment, facts).await
     }
 
-    async fn note_stopped(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
+    async fn note_stopped(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
         if facts.desired == Desired::Stopped && self.engine.is_none() {
-            self.set_state(look, MemberState::Stopped, None).await?;
+            self.set_state(assignment, MemberState::Stopped, None)
+                .await?;
         }
         Ok(())
     }
@@ -162,7 +178,11 @@ impl Member {
         self.drop_engine();
     }
 
-    async fn remove(&mut self, look: &Look, facts: &MemberFacts) -> Result<Progress, StepError> {
+    async fn remove(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<Progress, StepError> {
         self.fresh = None;
         self.kill_engine().await;
         if facts.desired != Desired::Deleted {
@@ -171,42 +191,53 @@ impl Member {
         }
         self.paths.remove_all()?;
         let node = self.host.config.node.clone();
-        look.change(&self.host, None, |instance| {
-            instance.topology.members.remove(&node);
-        })
-        .await?;
+        assignment
+            .change(&self.host, None, |instance| {
+                instance.topology.members.remove(&node);
+            })
+            .await?;
         self.host
             .lease
             .observe(&MemberReport::key(&self.resource_id), None);
         Ok(Progress::Gone)
     }
 
-    async fn initialize(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
-        self.tell_state(EngineState::Building, facts, None);
-        self.set_state(look, MemberState::Building, None).await?;
+    async fn initialize(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
+        self.report_state(EngineState::Building, facts, None);
+        self.set_state(assignment, MemberState::Building, None)
+            .await?;
         self.prepare_folder()?;
         self.paths.remove_data()?;
-        match &look.instance().restore {
-            Some(restore) => self.lay_down(look, restore).await?,
-            None => look.engine().make_files(self, look).await?,
+        match &assignment.instance().restore {
+            Some(restore) => self.lay_down(assignment, restore).await?,
+            None => assignment.engine().make_files(self, assignment).await?,
         }
-        self.mark(look, &facts.own, MemberRole::Primary)?;
+        self.mark(assignment, &facts.own, MemberRole::Primary)?;
         Ok(())
     }
 
     /// Writes one event for a follower that has run, and has no data any more.
-    async fn report_lost_copy(&mut self, look: &Look) -> Result<(), StepError> {
-        let own = look.instance().topology.members.get(&self.host.config.node);
+    async fn report_lost_copy(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+        let own = assignment
+            .instance()
+            .topology
+            .members
+            .get(&self.host.config.node);
         if !self.is_loss_reported
             && own.is_some_and(|it| matches!(it.state, MemberState::Running | MemberState::Failed))
         {
-            look.write(
-                &self.host,
-                Some((&self.rebuild_message(), EventCategory::Recovery)),
-                true,
-                |_| {},
-            )
-            .await?;
+            assignment
+                .write(
+                    &self.host,
+                    Some((&self.rebuild_message(), EventCategory::Recovery)),
+                    true,
+                    |_| {},
+                )
+                .await?;
             self.is_loss_reported = true;
         }
         Ok(())
@@ -220,31 +251,40 @@ impl Member {
     }
 
     /// Says that a follower's data is being made.
-    pub(super) async fn tell_building(&mut self, look: &Look) -> Result<(), StepError> {
+    pub(super) async fn tell_building(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         self.tell(MemberReport {
             engine: EngineState::Building,
             streaming: false,
             ..self.report.clone()
         });
-        self.set_state(look, MemberState::Building, None).await
+        self.set_state(assignment, MemberState::Building, None)
+            .await
     }
 
-    async fn start_leader(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
-        if self.mark_if_behind(look).await? {
+    async fn start_leader(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
+        if self.mark_if_behind(assignment).await? {
             return Ok(());
         }
         // A leader is started on the newest word of the catalog only, and after what an earlier life of this node still
         // had on its way: a late "in sync" must not meet an engine that does not wait.
-        if look.engine().waits_from_start(self, look).await? {
-            look.claim(&self.host).await?;
+        if assignment
+            .engine()
+            .waits_from_start(self, assignment)
+            .await?
+        {
+            assignment.claim(&self.host).await?;
         } else {
             // Its first commits may be acknowledged alone: nobody may be promoted until the barrier was passed again.
-            self.withdraw(look, facts).await?;
+            self.withdraw(assignment, facts).await?;
         }
-        let Some(look) = &Look::at(&self.host.catalog, &self.resource_id)? else {
+        let Some(assignment) = &Assignment::at(&self.host.catalog, &self.resource_id)? else {
             return Ok(());
         };
-        let topology = &look.instance().topology;
+        let topology = &assignment.instance().topology;
         if topology.epoch != facts.own.epoch
             || topology.primary.as_ref() != Some(&self.host.config.node)
             || topology.primary_down
@@ -253,48 +293,54 @@ impl Member {
         }
         // No upgrade that was cut short can count after the write above.
         self.paths.discard_upgrade()?;
-        self.tell_state(EngineState::Starting, facts, None);
+        self.report_state(EngineState::Starting, facts, None);
         let waits_for = StandbyLife::of(topology).filter(|_| topology.in_sync);
         let fenced = waits_for.is_some();
         let name = waits_for.as_ref().map(|standby| standby.name.clone());
-        self.start_engine(look, None, name, fenced).await?;
+        self.start_engine(assignment, None, name, fenced).await?;
         self.sync.waits_for = waits_for;
         Ok(())
     }
 
     /// Writes that the standby is not in sync. As [`Look::claim`], this outdates what was decided before.
-    async fn withdraw(&self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
+    async fn withdraw(
+        &self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
         let epoch = facts.own.epoch;
-        look.write(&self.host, None, true, |instance| {
-            instance.topology.withdraw_in_sync(epoch);
-        })
-        .await
+        assignment
+            .write(&self.host, None, true, |instance| {
+                instance.topology.withdraw_in_sync(epoch);
+            })
+            .await
     }
 
     pub(super) async fn start_follower(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         upstream: Option<UpstreamFacts>,
     ) -> Result<(), StepError> {
         let upstream = match upstream {
-            Some(facts) => self.upstream(look.instance(), &facts),
+            Some(facts) => self.upstream(assignment.instance(), &facts),
             None => self.no_upstream(),
         };
-        self.start_engine(look, Some(upstream), None, false).await?;
+        self.start_engine(assignment, Some(upstream), None, false)
+            .await?;
         let state = MemberState::Running;
-        self.set_state(look, state, None).await
+        self.set_state(assignment, state, None).await
     }
 
     async fn start_engine(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         upstream: Option<Upstream>,
         waits_for: Option<String>,
         fenced: bool,
     ) -> Result<(), StepError> {
         self.prepare_folder()?;
-        self.know_data(look).await;
-        let members = &look.instance().topology.members;
+        self.know_data(assignment).await;
+        let members = &assignment.instance().topology.members;
         let known = members.get(&self.host.config.node).and_then(|m| m.address);
         let listen = self.listen_address(known)?;
         let start = Start {
@@ -303,13 +349,17 @@ impl Member {
             waits_for,
             fenced,
         };
-        self.start(look, &start).await?;
-        self.note_address(look, listen).await
+        self.start(assignment, &start).await?;
+        self.note_address(assignment, listen).await
     }
 
-    async fn promote(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
-        self.host.catalog.read::<Instance>(look.id()).await?;
-        let Some(fresh) = Look::at(&self.host.catalog, &self.resource_id)? else {
+    async fn promote(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
+        self.host.catalog.read::<Instance>(assignment.id()).await?;
+        let Some(fresh) = Assignment::at(&self.host.catalog, &self.resource_id)? else {
             return Ok(());
         };
         let topology = &fresh.instance().topology;
@@ -325,34 +375,45 @@ impl Member {
         server.take_over(self, &fresh, facts).await
     }
 
-    async fn report_down(&mut self, look: &Look, facts: &MemberFacts) -> Result<(), StepError> {
+    async fn report_down(
+        &mut self,
+        assignment: &Assignment,
+        facts: &MemberFacts,
+    ) -> Result<(), StepError> {
         let node = self.host.config.node.clone();
         let epoch = facts.own.epoch;
-        look.change(&self.host, None, |instance| {
-            instance.topology.report_down(&node, epoch);
-        })
-        .await
+        assignment
+            .change(&self.host, None, |instance| {
+                instance.topology.report_down(&node, epoch);
+            })
+            .await
     }
 
     /// Writes how far the member is, when that is news.
     pub(crate) async fn set_state(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         state: MemberState,
         told: Option<(&str, EventCategory)>,
     ) -> Result<(), StepError> {
         let node = self.host.config.node.clone();
-        let known = look.instance().topology.members.get(&node).map(|m| m.state);
+        let known = assignment
+            .instance()
+            .topology
+            .members
+            .get(&node)
+            .map(|m| m.state);
         if known == Some(state) {
             return Ok(());
         }
-        look.change(&self.host, told, |instance| {
-            instance.topology.set_state(&node, state, UnixMillis::now());
-        })
-        .await
+        assignment
+            .change(&self.host, told, |instance| {
+                instance.topology.set_state(&node, state, UnixMillis::now());
+            })
+            .await
     }
 
-    pub(crate) fn tell_state(
+    pub(crate) fn report_state(
         &mut self,
         engine: EngineState,
         facts: &MemberFacts,

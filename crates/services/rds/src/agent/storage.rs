@@ -10,11 +10,11 @@ use tokio::task::JoinHandle;
 
 use quorate_engines::EngineError;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::disk::disk_of;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::storage::{Allocation, LastHour};
-use crate::decide::temporary::TemporaryRoom;
+use crate::decide::temporary::TemporarySpace;
 use crate::model::DataReport;
 
 /// Measuring takes one part in so many of a core's time at most.
@@ -60,7 +60,7 @@ pub(crate) struct DataWatch {
     is_used_up: bool,
     /// Whether the node's disk is down to its reserve, with the same effect.
     pub(crate) is_disk_full: bool,
-    pub(crate) temporary_room: watch::Sender<TemporaryRoom>,
+    pub(crate) temporary_space: watch::Sender<TemporarySpace>,
     /// When binary logs were last compared with the free storage, and whether users were told of a removal.
     pub(crate) logs_checked_at: Option<Instant>,
     pub(crate) has_told_purge: bool,
@@ -78,7 +78,7 @@ impl Drop for DataWatch {
 
 impl DataWatch {
     /// Whether the storage cannot fill up between two polls of an idle member.
-    pub(crate) fn has_ample_room(&self) -> bool {
+    pub(crate) fn has_ample_space(&self) -> bool {
         self.free_bytes > Some(6 * FILLED_BYTES_A_SECOND)
     }
 
@@ -113,15 +113,15 @@ impl DataWatch {
         }
     }
 
-    fn compare(&mut self, look: &Look, gib_bytes: u64) {
-        let instance = look.instance();
+    fn compare(&mut self, assignment: &Assignment, gib_bytes: u64) {
+        let instance = assignment.instance();
         let allocation = Allocation::of(instance, gib_bytes);
         let log_bytes = self.log_bytes.filter(|_| instance.storage.counts_logs);
         self.bytes = self
             .table_bytes
             .map(|bytes| bytes + log_bytes.unwrap_or_default());
         let used_bytes = self.bytes.filter(|_| instance.storage.is_limit);
-        self.temporary_room.send_replace(TemporaryRoom::beside(
+        self.temporary_space.send_replace(TemporarySpace::beside(
             allocation,
             used_bytes.unwrap_or_default(),
         ));
@@ -132,15 +132,16 @@ impl DataWatch {
                 .bytes
                 .is_some_and(|bytes| allocation.is_used_up(bytes, was));
         if self.is_used_up != was {
-            let (bytes, gib) = (self.bytes, allocation.gib);
-            tracing::info!(instance = %look.id(), bytes, gib, used_up = !was, "storage");
+            let bytes = self.bytes;
+            let gib = allocation.gib;
+            tracing::info!(instance = %assignment.id(), bytes, gib, used_up = !was, "storage");
         }
     }
 }
 
 impl Member {
     /// Compares the data with the storage, as far as it was measured, and has it measured again from time to time.
-    pub(crate) async fn watch_data(&mut self, look: &Look) {
+    pub(crate) async fn watch_data(&mut self, assignment: &Assignment) {
         let is_measured = self
             .data
             .measuring
@@ -150,7 +151,7 @@ impl Member {
             self.take_measured().await;
         }
         let may_rest_longer = self.host.lease.polling().is_crowded()
-            && self.data.has_ample_room()
+            && self.data.has_ample_space()
             && self.data.free_bytes > Some(4 * self.data.disk_filled_bytes);
         let extra = if may_rest_longer {
             CROWDED_REST
@@ -162,24 +163,25 @@ impl Member {
             .rests_until
             .is_some_and(|until| Instant::now() < until + extra);
         if self.data.measuring.is_none() && !rests {
-            self.data.measuring = Some(self.measure(look));
+            self.data.measuring = Some(self.measure(assignment));
         }
-        self.compare_data(look);
+        self.compare_data(assignment);
     }
 
     /// As `watch_data`, but waits for the first figure: an engine starts by it.
-    pub(crate) async fn know_data(&mut self, look: &Look) {
+    pub(crate) async fn know_data(&mut self, assignment: &Assignment) {
         if self.data.bytes.is_none() {
             if self.data.measuring.is_none() {
-                self.data.measuring = Some(self.measure(look));
+                self.data.measuring = Some(self.measure(assignment));
             }
             self.take_measured().await;
         }
-        self.compare_data(look);
+        self.compare_data(assignment);
     }
 
-    fn compare_data(&mut self, look: &Look) {
-        self.data.compare(look, self.host.config.storage_gib_bytes);
+    fn compare_data(&mut self, assignment: &Assignment) {
+        self.data
+            .compare(assignment, self.host.config.storage_gib_bytes);
         let was = self.data.is_disk_full;
         let disk = disk_of(self.paths.root());
         self.data.is_disk_full = disk.is_some_and(|disk| disk.stops_writes(was));
@@ -195,9 +197,10 @@ impl Member {
         }
     }
 
-    fn measure(&self, look: &Look) -> JoinHandle<Measured> {
-        let (engine, paths, account) =
-            (look.engine(), self.paths.clone(), self.host.account.clone());
+    fn measure(&self, assignment: &Assignment) -> JoinHandle<Measured> {
+        let engine = assignment.engine();
+        let paths = self.paths.clone();
+        let account = self.host.account.clone();
         let running = self
             .engine
             .as_ref()

@@ -10,9 +10,9 @@ use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{CatalogError, Txn, retry};
 use quorate_engines::{Checksums, EngineError, Rotation};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::engine::Server;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::model::{ChecksumOrder, ChecksumOutcome, InstanceBackup, TakenChecksums, resource_id};
 
@@ -40,7 +40,7 @@ pub(super) enum SummingError {
 
 impl Member {
     /// Has the engine that leads take checksums, if the catalog asks for them.
-    pub(crate) fn keep_summing(&mut self, look: &Look) -> Result<(), CatalogError> {
+    pub(crate) fn keep_summing(&mut self, assignment: &Assignment) -> Result<(), CatalogError> {
         let backup = self
             .backup()?
             .map(|backup| backup.record)
@@ -61,12 +61,10 @@ impl Member {
         {
             return Ok(());
         }
-        let (host, id, server) = (
-            self.host.clone(),
-            self.resource_id.clone(),
-            engine.server.clone(),
-        );
-        let epoch = look.instance().topology.epoch;
+        let host = self.host.clone();
+        let id = self.resource_id.clone();
+        let server = engine.server.clone();
+        let epoch = assignment.instance().topology.epoch;
         let task = tokio::spawn(async move {
             let outcome = match take(&server, &archive, (&id, epoch), &order, backup.rotation).await
             {

@@ -3,23 +3,23 @@
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn};
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 use crate::events::instance_event;
 use crate::model::{EventCategory, InstanceBackup, SuspectLog};
 
 impl Member {
     /// Whether this standby has applied log that was found not to give the primary's data.
-    pub(super) fn has_suspect_log(&self, look: &Look) -> Result<bool, CatalogError> {
+    pub(super) fn has_suspect_log(&self, assignment: &Assignment) -> Result<bool, CatalogError> {
         let suspect = self.backup()?.and_then(|backup| backup.record.suspect);
-        let own = look.instance().copy_name(&self.host.config.node);
+        let own = assignment.instance().copy_name(&self.host.config.node);
         Ok(suspect.is_some_and(|suspect| own.is_some() && suspect.standby == own))
     }
 
     /// Has a new snapshot taken, as a restore would stop where this standby has.
     pub(super) async fn report_stopped_applier(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         code: u32,
     ) -> Result<(), CatalogError> {
         let Some(stored) = self
@@ -28,14 +28,14 @@ impl Member {
         else {
             return Ok(());
         };
-        if self.has_suspect_log(look)? {
+        if self.has_suspect_log(assignment)? {
             return Ok(());
         }
         let now = UnixMillis::now();
         let record = InstanceBackup {
             suspect: Some(SuspectLog {
                 since: now,
-                standby: look.instance().copy_name(&self.host.config.node),
+                standby: assignment.instance().copy_name(&self.host.config.node),
             }),
             ..stored.record.clone()
         };
@@ -46,7 +46,7 @@ impl Member {
         let (id, event) = instance_event(
             now,
             &self.host.config.owner,
-            look.id(),
+            assignment.id(),
             &message,
             EventCategory::Backup,
         );

@@ -7,8 +7,8 @@ use tokio::time::Instant;
 use quorate_control::{NodeRecord, refuses};
 use quorate_engines::EngineError;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::settings::application_name;
 use crate::decide::sync::{SyncFacts, SyncStep, decide_sync};
@@ -94,10 +94,10 @@ impl Member {
     /// Takes the step that is due after a look at the standby. True when one was taken.
     pub(crate) async fn keep_in_step(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         seen: Seen,
     ) -> Result<bool, StepError> {
-        let topology = &look.instance().topology;
+        let topology = &assignment.instance().topology;
         let standby = StandbyLife::of(topology);
         let now = Instant::now();
         self.sync.see(seen, now);
@@ -107,8 +107,8 @@ impl Member {
             in_sync: topology.in_sync,
             declared: self.sync.declared,
             waits: self.sync.waits_for.is_some(),
-            wanted: look.wants_standby()
-                && look.instance().order != Some(Order::RenewStandby)
+            wanted: assignment.wants_standby()
+                && assignment.instance().order != Some(Order::RenewStandby)
                 && topology
                     .standby()
                     .is_some_and(|(node, _)| !topology.is_behind(node)),
@@ -120,17 +120,17 @@ impl Member {
         if step == SyncStep::Keep {
             return Ok(false);
         }
-        tracing::info!(instance = %look.id(), ?step, "standby");
+        tracing::info!(instance = %assignment.id(), ?step, "standby");
         match (step, standby) {
             (SyncStep::StartWaiting, Some(standby)) => {
                 self.start_waiting(standby, topology.in_sync).await?;
             }
             (SyncStep::DeclareInSync, _) => {
                 self.sync.declared = true;
-                self.declare(look, true).await?;
+                self.declare(assignment, true).await?;
             }
             (SyncStep::DeclareNotInSync, _) => {
-                self.declare(look, false).await?;
+                self.declare(assignment, false).await?;
                 self.sync.declared = false;
             }
             (SyncStep::StopWaiting, _) => self.stop_waiting().await?,
@@ -196,15 +196,15 @@ impl Member {
 
     /// Writes whether the standby may be promoted, if the topology is still the one that was looked at. That it may not
     /// is written even when the catalog says so already: a declaration still on its way fails after that.
-    async fn declare(&self, look: &Look, in_sync: bool) -> Result<(), StepError> {
-        let seen = look.instance().topology.clone();
+    async fn declare(&self, assignment: &Assignment, in_sync: bool) -> Result<(), StepError> {
+        let seen = assignment.instance().topology.clone();
         let node = self.host.config.node.clone();
         let (message, category) = if in_sync {
             (
                 "The standby is in sync",
                 crate::model::EventCategory::Recovery,
             )
-        } else if look.instance().order == Some(Order::RenewStandby) {
+        } else if assignment.instance().order == Some(Order::RenewStandby) {
             (
                 "The standby restarts with the new class or version: the primary continues without it",
                 crate::model::EventCategory::Maintenance,
@@ -215,22 +215,23 @@ impl Member {
                 crate::model::EventCategory::Notification,
             )
         };
-        let told = look
+        let told = assignment
             .instance()
             .settings
             .multi_az
             .then_some((message, category));
-        look.write(&self.host, told, !in_sync, |instance| {
-            let topology = &mut instance.topology;
-            match seen.standby() {
-                Some((standby, member)) if in_sync => {
-                    let life = (standby, member.incarnation);
-                    topology.declare_in_sync(&node, seen.epoch, life);
+        assignment
+            .write(&self.host, told, !in_sync, |instance| {
+                let topology = &mut instance.topology;
+                match seen.standby() {
+                    Some((standby, member)) if in_sync => {
+                        let life = (standby, member.incarnation);
+                        topology.declare_in_sync(&node, seen.epoch, life);
+                    }
+                    _ => topology.withdraw_in_sync(seen.epoch),
                 }
-                _ => topology.withdraw_in_sync(seen.epoch),
-            }
-        })
-        .await
+            })
+            .await
     }
 }
 

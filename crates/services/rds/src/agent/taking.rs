@@ -63,7 +63,8 @@ pub(crate) struct Taken {
 impl Attempt {
     /// Stores the copy that has just been made in the attempt's place.
     pub(super) async fn store_folder(&self) -> Result<SnapshotObject, SnapshotError> {
-        let (data, complete_at) = (self.place.data(), UnixMillis::now());
+        let data = self.place.data();
+        let complete_at = UnixMillis::now();
         if let Format::OneObject = self.format {
             let file = self.place.root().join(PACKED);
             let data_bytes = spawn_blocking(move || image::pack(&data, &file)).await??;
@@ -78,7 +79,8 @@ impl Attempt {
         data_bytes: u64,
         complete_at: UnixMillis,
     ) -> Result<SnapshotObject, SnapshotError> {
-        let (name, file) = (self.stem.parse()?, self.place.root().join(PACKED));
+        let name = self.stem.parse()?;
+        let file = self.place.root().join(PACKED);
         Ok(SnapshotObject {
             name: self.stem.clone(),
             size_bytes: self.archive.store_file(&name, &file).await?.size_bytes,

@@ -9,9 +9,9 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, Work, key_of, retry};
 use quorate_engines::{Checksums, Comparison, EngineError, MemberPaths};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::summing;
 use crate::events::instance_event;
@@ -21,7 +21,7 @@ use crate::model::{
 };
 
 /// Longest time between two looks at the catalog.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_secs(5);
 /// The folder beside the members' in which copies are tried.
 const FOLDER: &str = "trials";
 /// How many tables that differ an event names.
@@ -64,13 +64,13 @@ pub(super) async fn run_trials(host: &Arc<AgentHost>) {
             let tried = try_restore(host, &resource_id, &restore, sums.ok()).await;
             if let Err(error) = note(host, &resource_id, &trial, sums, tried).await {
                 tracing::warn!(resource = %resource_id, %error, "the result of a trial restore was not recorded");
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
             continue;
         }
         tokio::select! {
             _ = bell.changed() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }
 }
@@ -82,7 +82,7 @@ async fn try_restore(
     restore: &Restore,
     taken: Option<&TakenChecksums>,
 ) -> Result<Comparison, StepError> {
-    let Some(look) = Look::at(&host.catalog, resource_id)? else {
+    let Some(assignment) = Assignment::at(&host.catalog, resource_id)? else {
         return Err(StepError::Host(String::from(
             "the DB instance no longer exists",
         )));
@@ -99,8 +99,8 @@ async fn try_restore(
         .make_private_dir(&host.config.folder.with_file_name(FOLDER))?;
     let paths = MemberPaths::new(&folder, &host.account)?;
     let mut member = Member::new(host.clone(), resource_id, paths);
-    if look.instance().settings.storage_encrypted {
-        member.folder_seal.fetch_key().await?;
+    if assignment.instance().settings.storage_encrypted {
+        member.encrypted_folder.fetch_key().await?;
     }
     let tried = async {
         member.prepare_folder()?;
@@ -109,15 +109,17 @@ async fn try_restore(
             let fetched = summing::fetch(archive, &taken.object).await;
             sums = fetched.map_err(|e| StepError::Host(e.to_string()))?;
         }
-        let place = member.fetch(&look, restore).await?;
+        let place = member.fetch(&assignment, restore).await?;
         if let Some(log) = &restore.log {
             let to = taken.map(|_| &mut sums);
-            look.engine()
-                .replay(&member, &look, &place, log, to)
+            assignment
+                .engine()
+                .replay(&member, &assignment, &place, log, to)
                 .await?;
         }
-        look.engine()
-            .look_through(&member, &look, &place, &sums)
+        assignment
+            .engine()
+            .scan_through(&member, &assignment, &place, &sums)
             .await
     };
     let tried = tried.await;
@@ -135,7 +137,8 @@ fn compared(comparison: &Comparison, sums: Result<&TakenChecksums, &str>) -> Str
     } else {
         "this turn's share"
     };
-    let (equal, left_out) = (comparison.equal, comparison.left_out);
+    let equal = comparison.equal;
+    let left_out = comparison.left_out;
     format!(
         "Compared with the source ({share} of the data): tables equal {equal}, too busy or slow to compare {left_out}"
     )
@@ -202,10 +205,10 @@ async fn note(
         if let (Ok(taken), Ok(_)) = (sums, &tried) {
             record.rotation.clone_from(&taken.next);
         }
-        let look = Look::at(&host.catalog, resource_id)?;
-        if let Some(instance) = look
+        let assignment = Assignment::at(&host.catalog, resource_id)?;
+        if let Some(instance) = assignment
             .as_ref()
-            .map(Look::instance)
+            .map(Assignment::instance)
             .filter(|_| differs.is_some())
         {
             let standby = instance.topology.standby();
@@ -218,9 +221,9 @@ async fn note(
             record.proved = Some(Proved { at: now, took_ms });
         }
         let mut txn = Txn::new().replace(&stored, &record);
-        if let Some(look) = look {
+        if let Some(assignment) = assignment {
             let (id, event) =
-                instance_event(now, &host.config.owner, look.id(), &message, category);
+                instance_event(now, &host.config.owner, assignment.id(), &message, category);
             txn = txn.put(&id, &event);
         }
         host.catalog.commit(txn).await.map(|_| ())

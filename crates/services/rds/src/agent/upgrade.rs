@@ -15,9 +15,9 @@ use quorate_base::UnixMillis;
 use quorate_control::{Progress, Stored};
 use quorate_engines::{MemberMarker, MemberPaths, MemberRole, StopMode};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::engine::Server;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::upgrading::{Phase, Upgrading};
 use crate::decide::member::MemberFacts;
@@ -31,10 +31,10 @@ impl Member {
     /// One round of an upgrade while the earlier version serves. True when its server was stopped for it.
     pub(super) async fn keep_upgrade(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: Server,
     ) -> Result<bool, StepError> {
-        let Some(wanted) = &look.instance().upgrade else {
+        let Some(wanted) = &assignment.instance().upgrade else {
             // A step that still runs goes on for a moment: its folder is removed before the next start.
             let ended = self.upgrading.take().is_some_and(|it| it.is_idle());
             if ended {
@@ -43,21 +43,21 @@ impl Member {
             return Ok(false);
         };
         let Some(upgrading) = &mut self.upgrading else {
-            let begun = self.begin_check(look, wanted, server);
+            let begun = self.begin_check(assignment, wanted, server);
             return match begun {
                 Err(StepError::Catalog(e)) => Err(e.into()),
                 Err(e) => self
-                    .give_up_upgrade(look, &e.reason())
+                    .give_up_upgrade(assignment, &e.reason())
                     .await
                     .map(|()| false),
                 Ok(()) => Ok(false),
             };
         };
-        match upgrading.look().await {
+        match upgrading.poll().await {
             Ok(Phase::Checking) => return Ok(false),
             Ok(_) => {}
             Err(e) => {
-                self.give_up_upgrade(look, &e.reason()).await?;
+                self.give_up_upgrade(assignment, &e.reason()).await?;
                 return Ok(false);
             }
         }
@@ -65,16 +65,17 @@ impl Member {
             UpgradeStage::Checking => {
                 let message = "The pre-check finished for the DB engine version upgrade.";
                 let told = Some((message, EventCategory::Maintenance));
-                look.change(&self.host, told, |instance| {
-                    if let Some(upgrade) = &mut instance.upgrade {
-                        upgrade.stage = UpgradeStage::Checked;
-                    }
-                })
-                .await?;
+                assignment
+                    .change(&self.host, told, |instance| {
+                        if let Some(upgrade) = &mut instance.upgrade {
+                            upgrade.stage = UpgradeStage::Checked;
+                        }
+                    })
+                    .await?;
                 Ok(false)
             }
             UpgradeStage::Changing if !self.is_copied()? => {
-                self.begin_change(look).await?;
+                self.begin_change(assignment).await?;
                 Ok(true)
             }
             _ => Ok(false),
@@ -93,14 +94,14 @@ impl Member {
     /// Has an empty copy made for the later version, and the data checked against it.
     fn begin_check(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &MajorUpgrade,
         server: Server,
     ) -> Result<(), StepError> {
-        tracing::info!(instance = %look.id(), to = wanted.to, "an upgrade is checked");
+        tracing::info!(instance = %assignment.id(), to = wanted.to, "an upgrade is checked");
         let place = self.paths.prepare_upgrade(&self.host.account)?;
         self.prepare_place(&place)?;
-        let tool = server.upgrade_tool(self, look, wanted, &place)?;
+        let tool = server.upgrade_tool(self, assignment, wanted, &place)?;
         self.upgrading = Some(Upgrading::begin(tool, place, self.grown.clone()));
         Ok(())
     }
@@ -114,19 +115,21 @@ impl Member {
         let view = self.host.catalog.view();
         let group = view.read::<ParameterGroup>(&wanted.parameter_group)?;
         let group = group.map(|group| group.record);
-        let (version, class) = (&wanted.to, &instance.settings.class);
+        let version = &wanted.to;
+        let class = &instance.settings.class;
         let parameters = WantedParameters::of_class(version, class, group.as_ref());
         let parameters = parameters.map_err(|e| StepError::Configuration(e.to_string()))?;
         Ok((parameters, group))
     }
 
     /// Stops the server, and has its data brought over.
-    async fn begin_change(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn begin_change(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let message = "The downtime started for the DB instance.";
         if let Some(upgrading) = &self.upgrading {
             upgrading.before_stop().await?;
         }
-        look.tell(&self.host, message, EventCategory::Maintenance)
+        assignment
+            .tell(&self.host, message, EventCategory::Maintenance)
             .await?;
         self.end_engine(StopMode::Fast).await;
         if let Some(upgrading) = &mut self.upgrading {
@@ -138,33 +141,34 @@ impl Member {
     /// One round of an upgrade while nobody serves.
     pub(super) async fn go_on_upgrading(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        if look.upgraded_source(Role::Primary).is_some() {
-            self.tell_building(look).await?;
-            return self.upgrade_replica(look).await;
+        if assignment.upgraded_source(Role::Primary).is_some() {
+            self.tell_building(assignment).await?;
+            return self.upgrade_replica(assignment).await;
         }
-        self.tell_state(
+        self.report_state(
             EngineState::Building,
             facts,
             Some("upgrading the data to another major version"),
         );
-        let wanted = look.instance().upgrade.as_ref();
+        let wanted = assignment.instance().upgrade.as_ref();
         let Some(upgrading) = self.upgrading.as_mut().filter(|_| wanted.is_some()) else {
             self.upgrading = None;
             return Ok(Progress::Done);
         };
-        match upgrading.look().await {
+        match upgrading.poll().await {
             Ok(Phase::Whole) => {}
             Ok(_) => return Ok(Progress::Waiting),
             Err(e) => {
-                self.give_up_upgrade(look, &e.reason()).await?;
+                self.give_up_upgrade(assignment, &e.reason()).await?;
                 return Ok(Progress::Done);
             }
         }
-        let (place, began) = (upgrading.place.clone(), upgrading.began);
-        self.declare_upgraded(look, &place, began).await?;
+        let place = upgrading.place.clone();
+        let began = upgrading.began;
+        self.declare_upgraded(assignment, &place, began).await?;
         // A record that has changed meanwhile is looked at again.
         self.settle_upgrade().await?;
         Ok(Progress::Done)
@@ -173,12 +177,12 @@ impl Member {
     /// The moment from which on the copy counts. Does nothing when the record has changed so that the copy's marker does not fit.
     async fn declare_upgraded(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         now: UnixMillis,
     ) -> Result<(), StepError> {
         let node = self.host.config.node.clone();
-        let mut topology = look.instance().topology.clone();
+        let mut topology = assignment.instance().topology.clone();
         topology.upgrade(now);
         let incarnation = topology.members.get(&node).map(|member| member.incarnation);
         let present = MemberMarker::read(&self.paths)?;
@@ -198,23 +202,24 @@ impl Member {
         marker.write(place, &self.host.account)?;
         let message = "The engine version upgrade finished.";
         let told = Some((message, EventCategory::Maintenance));
-        look.change(&self.host, told, |instance| {
-            let mut next = instance.topology.clone();
-            next.upgrade(now);
-            let fits = next.epoch == topology.epoch
-                && next.primary.as_ref() == Some(&node)
-                && next.members.get(&node).map(|member| member.incarnation) == incarnation
-                && instance.desired == Desired::Running;
-            let Some(upgrade) = instance.upgrade.take_if(|_| fits) else {
-                return;
-            };
-            instance.topology = next;
-            instance.settings.engine_version = upgrade.to;
-            instance.settings.version_asked = upgrade.told;
-            instance.settings.parameter_group = upgrade.parameter_group;
-            instance.was_upgraded = instance.program().traits().is_renewed_after_upgrade;
-        })
-        .await
+        assignment
+            .change(&self.host, told, |instance| {
+                let mut next = instance.topology.clone();
+                next.upgrade(now);
+                let fits = next.epoch == topology.epoch
+                    && next.primary.as_ref() == Some(&node)
+                    && next.members.get(&node).map(|member| member.incarnation) == incarnation
+                    && instance.desired == Desired::Running;
+                let Some(upgrade) = instance.upgrade.take_if(|_| fits) else {
+                    return;
+                };
+                instance.topology = next;
+                instance.settings.engine_version = upgrade.to;
+                instance.settings.version_asked = upgrade.told;
+                instance.settings.parameter_group = upgrade.parameter_group;
+                instance.was_upgraded = instance.program().traits().is_renewed_after_upgrade;
+            })
+            .await
     }
 
     /// Takes the copy if the newest record says that it counts. On a node that does not lead it is of no use.
@@ -224,7 +229,8 @@ impl Member {
         let Some(instance) = instances.find(|i| i.resource_id == self.resource_id) else {
             return Ok(());
         };
-        let (node, topology) = (&self.host.config.node, &instance.topology);
+        let node = &self.host.config.node;
+        let topology = &instance.topology;
         if topology.role_of(node) != Some(Role::Primary) {
             self.upgrading = None;
             return Ok(self.paths.discard_upgrade()?);
@@ -239,10 +245,14 @@ impl Member {
     }
 
     /// The earlier version goes on, and an event says why.
-    async fn give_up_upgrade(&mut self, look: &Look, why: &str) -> Result<(), StepError> {
+    async fn give_up_upgrade(
+        &mut self,
+        assignment: &Assignment,
+        why: &str,
+    ) -> Result<(), StepError> {
         let was_stopped = self.engine.is_none();
-        let settings = &look.instance().settings;
-        let to = look
+        let settings = &assignment.instance().settings;
+        let to = assignment
             .instance()
             .upgrade
             .as_ref()
@@ -252,23 +262,24 @@ impl Member {
             to.unwrap_or_default(),
             settings.engine_version
         );
-        tracing::warn!(instance = %look.id(), message);
+        tracing::warn!(instance = %assignment.id(), message);
         let told = Some((message.as_str(), EventCategory::Failure));
-        let epoch = look.instance().topology.epoch;
-        look.change(&self.host, told, |instance| {
-            if instance.topology.epoch != epoch {
-                // Another one leads, and upgrades by itself.
-                return;
-            }
-            instance.upgrade = None;
-            instance.status = Status::Available;
-            if was_stopped {
-                // Its end is told by the engine that serves again.
-                instance.order = Some(Order::Reboot);
-                instance.status = Status::Rebooting;
-            }
-        })
-        .await?;
+        let epoch = assignment.instance().topology.epoch;
+        assignment
+            .change(&self.host, told, |instance| {
+                if instance.topology.epoch != epoch {
+                    // Another one leads, and upgrades by itself.
+                    return;
+                }
+                instance.upgrade = None;
+                instance.status = Status::Available;
+                if was_stopped {
+                    // Its end is told by the engine that serves again.
+                    instance.order = Some(Order::Reboot);
+                    instance.status = Status::Rebooting;
+                }
+            })
+            .await?;
         self.rebooting |= was_stopped;
         self.upgrading = None;
         Ok(self.paths.discard_upgrade()?)

@@ -44,7 +44,8 @@ impl Upgrading {
     /// Begins with the check.
     #[must_use]
     pub fn begin(tool: Arc<dyn UpgradeTool>, place: MemberPaths, done: Arc<Notify>) -> Upgrading {
-        let (its_tool, bell) = (tool.clone(), done.clone());
+        let its_tool = tool.clone();
+        let bell = done.clone();
         let task = tokio::spawn(async move {
             let checked = its_tool.check().await;
             bell.notify_one();
@@ -82,7 +83,7 @@ impl Upgrading {
     ///
     /// # Errors
     /// Why the data cannot be brought over, or was not.
-    pub async fn look(&mut self) -> Result<Phase, EngineError> {
+    pub async fn poll(&mut self) -> Result<Phase, EngineError> {
         let next = match self.phase {
             Phase::Checking => Phase::Fit,
             Phase::Changing => Phase::Whole,
@@ -106,7 +107,8 @@ impl Upgrading {
 
     /// Has the data brought over, on which no server runs any more.
     pub fn change(&mut self) {
-        let (tool, done) = (self.tool.clone(), self.done.clone());
+        let tool = self.tool.clone();
+        let done = self.done.clone();
         self.phase = Phase::Changing;
         self.task = tokio::spawn(async move {
             let brought = tool.bring_over().await;

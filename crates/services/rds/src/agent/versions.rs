@@ -6,10 +6,10 @@
 use quorate_engines::EngineError;
 
 use crate::agent::driver::StepError;
-use crate::catalogue::{
+use crate::model::EventCategory;
+use crate::offerings::{
     Program, program_version, series_of, version_for, version_key, with_program_version,
 };
-use crate::model::EventCategory;
 
 /// The version that an engine was started with, for data that another one may have run before.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,10 +63,10 @@ impl TakenVersion {
     }
 }
 
-pub(super) async fn looked_at<T: Send + 'static>(
-    look: impl FnOnce() -> Result<T, EngineError> + Send + 'static,
+pub(super) async fn polled_at<T: Send + 'static>(
+    assignment: impl FnOnce() -> Result<T, EngineError> + Send + 'static,
 ) -> Result<T, EngineError> {
-    tokio::task::spawn_blocking(look)
+    tokio::task::spawn_blocking(assignment)
         .await
         .expect("looking at a program does not panic")
 }
@@ -89,7 +89,8 @@ pub(super) fn choose<'i, I>(
 
 /// The advice for a host on which no version can run the data.
 fn missing(program: Program, recorded: &str, present: &[String]) -> String {
-    let (title, series) = (program.title(), series_of(program, recorded));
+    let title = program.title();
+    let series = series_of(program, recorded);
     let remedy = match program.package() {
         package if program.traits().has_package_per_series => {
             format!("install the package `{package}-{series}`")

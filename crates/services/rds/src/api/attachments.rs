@@ -79,10 +79,8 @@ fn bounded(context: &Context<'_>, name: &str) -> Result<String> {
 
 /// `StartActivityStream`.
 pub(crate) async fn start_stream(context: &Context<'_>) -> Reply {
-    let (key, mode) = (
-        bounded(context, "KmsKeyId")?,
-        context.params.required("Mode")?,
-    );
+    let key = bounded(context, "KmsKeyId")?;
+    let mode = context.params.required("Mode")?;
     if !["sync", "async"].contains(&mode) {
         return invalid("Mode must be sync or async.");
     }

@@ -14,9 +14,9 @@ use crate::api::instance::Fleet;
 use crate::api::instance::fleet::id_of;
 use crate::api::snapshot::source_fields;
 use crate::api::{Context, RdsError, Reply, Result, moment, option_group, refused};
-use crate::catalogue::major_of;
 use crate::decide::backup::{automated_of, choose_restore, restorable_to};
 use crate::model::{Contact, InstanceBackup, Restore, Retained, Settings, Snapshot, cluster_named};
+use crate::offerings::major_of;
 use crate::regions::arn_in;
 
 const FILTERS: [&str; 3] = ["status", "db-instance-id", "dbi-resource-id"];
@@ -90,7 +90,8 @@ impl Backups {
         settings: &Settings,
     ) -> Option<(UnixMillis, UnixMillis)> {
         let stretches = self.restorable(resource_id, settings);
-        let (first, last) = (stretches.first()?, stretches.last()?);
+        let first = stretches.first()?;
+        let last = stretches.last()?;
         Some((first.earliest, last.latest))
     }
 
@@ -98,7 +99,8 @@ impl Backups {
     fn restore(&self, source: &Source, to: Option<UnixMillis>) -> Result<Restore> {
         let id = &source.resource_id;
         let automated = automated_of(self.snapshots.indexed(id), id);
-        let (days, now) = (source.settings.backup_retention_days, UnixMillis::now());
+        let days = source.settings.backup_retention_days;
+        let now = UnixMillis::now();
         let log = self.log(id).ok_or(Unrestorable::Nothing);
         let chosen = log.and_then(|log| choose_restore(id, &log.record, &automated, days, to, now));
         chosen.map_err(|why| moment::refused(&format!("DB instance {}", source.id), why))
@@ -147,7 +149,8 @@ pub(crate) async fn source(
     to: Option<UnixMillis>,
 ) -> Result<(Source, Restore)> {
     let params = &context.params;
-    let (fleet, backups) = (Fleet::read(context).await?, Backups::read(context).await?);
+    let fleet = Fleet::read(context).await?;
+    let backups = Backups::read(context).await?;
     let named = params.text("SourceDBInstanceIdentifier");
     let resource_id = params.text("SourceDbiResourceId");
     let arn = params.text("SourceDBInstanceAutomatedBackupsArn");
@@ -196,7 +199,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
     let filters = Filters::read(params, &FILTERS)?;
-    let (fleet, backups) = (Fleet::read(context).await?, Backups::read(context).await?);
+    let fleet = Fleet::read(context).await?;
+    let backups = Backups::read(context).await?;
     let mut shown = sources(&fleet, &backups);
     let instance = params
         .text("DBInstanceIdentifier")
@@ -232,7 +236,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 
 /// Describes the automated backups of one instance.
 pub(super) async fn describe_one(context: &Context<'_>, resource_id: &str) -> Reply {
-    let (fleet, backups) = (Fleet::read(context).await?, Backups::read(context).await?);
+    let fleet = Fleet::read(context).await?;
+    let backups = Backups::read(context).await?;
     let own = sources(&fleet, &backups)
         .into_iter()
         .filter(|source| source.resource_id == resource_id);
@@ -337,7 +342,8 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     })?;
     let is_arn = asked.parse::<Arn>().is_ok();
     retry(|| async {
-        let (fleet, backups) = (Fleet::read(context).await?, Backups::read(context).await?);
+        let fleet = Fleet::read(context).await?;
+        let backups = Backups::read(context).await?;
         let mut sources = sources(&fleet, &backups).into_iter();
         let source = sources.find(|source| match is_arn {
             true => arn_of(context, source) == asked,

@@ -33,7 +33,8 @@ pub(super) async fn start(context: &Context<'_>) -> Reply {
     let (following, _) = source(context)?
         .follow(context, Purpose::Backups(days))
         .await?;
-    let (source, id) = (&following.source, &following.source.resource_id);
+    let source = &following.source;
+    let id = &following.source.resource_id;
     if source.source.is_some() {
         return Err(RdsError::InvalidInstanceState(format!(
             "{} is a read replica, whose log is not archived.",

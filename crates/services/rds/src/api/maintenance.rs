@@ -80,10 +80,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 pub(crate) async fn apply(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let resource = params.required("ResourceIdentifier")?;
-    let (action, opts) = (
-        params.required("ApplyAction")?,
-        params.required("OptInType")?,
-    );
+    let action = params.required("ApplyAction")?;
+    let opts = params.required("OptInType")?;
     let wrong = |value: &str, name: &str| {
         RdsError::InvalidValue(format!("Invalid value '{value}' for {name}."))
     };

@@ -6,8 +6,8 @@ use quorate_wire::xml::Element;
 
 use crate::api::recorded::key_arn;
 use crate::api::{Context, RdsError, Result, refused};
-use crate::catalogue::Program;
 use crate::model::PasswordVerifier;
+use crate::offerings::Program;
 
 /// A secret for something that is made with it.
 #[derive(Debug, Clone)]

@@ -4,8 +4,8 @@ use crate::api::engines::Engines;
 use crate::api::error::refused;
 use crate::api::instance::upgrade::{Target, target};
 use crate::api::{Context, Result};
-use crate::catalogue::matches_version;
 use crate::model::Host;
+use crate::offerings::matches_version;
 
 /// A node that would drop the fields of such a restore from its records.
 pub(crate) async fn earlier_node(context: &Context<'_>) -> Result<Option<String>> {

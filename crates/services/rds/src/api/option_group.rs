@@ -12,8 +12,8 @@ use crate::api::engines::Engines;
 use crate::api::filter::Filters;
 use crate::api::instance::{Fleet, check};
 use crate::api::{Context, RdsError, Reply, Result, identifier, invalid, refused};
-use crate::catalogue::{AUDIT_OPTION, ApiEngine, audit_settings, family_of, major_of};
 use crate::model::{OptionGroup, Settings};
+use crate::offerings::{AUDIT_OPTION, ApiEngine, audit_settings, family_of, major_of};
 
 const NAME: &str = "OptionGroupName";
 const DEFAULT_PREFIX: &str = "default:";

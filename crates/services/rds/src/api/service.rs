@@ -4,11 +4,11 @@ use http::StatusCode;
 use quorate_base::RegionName;
 use quorate_wire::access::{Depth, Need};
 use quorate_wire::members::Request;
-use quorate_wire::query_service::{Asked, QueryApi, QueryService};
+use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
 
 use crate::api::dispatch::dispatch;
 use crate::api::region::RdsRegion;
-use crate::api::{Context, RdsError, Reply, rights};
+use crate::api::{Context, RdsError, Reply, permissions};
 
 /// RDS, in all regions that a gateway serves.
 pub type RdsService = QueryService<RdsApi>;
@@ -27,12 +27,12 @@ impl QueryApi for RdsApi {
         &region.name
     }
 
-    async fn perform(asked: Asked<'_, RdsRegion>) -> Reply {
+    async fn perform(asked: QueryCall<'_, RdsRegion>) -> Reply {
         dispatch(asked.action, &context(asked)).await
     }
 
-    async fn needs(asked: Asked<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
-        rights::needs(&context(asked), depth).await
+    async fn needs(asked: QueryCall<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
+        permissions::needs(&context(asked), depth).await
     }
 
     fn wire(error: &RdsError) -> (StatusCode, &'static str) {
@@ -40,7 +40,7 @@ impl QueryApi for RdsApi {
     }
 }
 
-fn context(asked: Asked<'_, RdsRegion>) -> Context<'_> {
+fn context(asked: QueryCall<'_, RdsRegion>) -> Context<'_> {
     Context {
         region: asked.region,
         account: asked.account,

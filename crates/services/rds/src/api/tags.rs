@@ -68,7 +68,8 @@ async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Result<Tags> {
     let arn = name.parse::<Arn>().ok().filter(is_ours);
     let resource = arn.as_ref().and_then(|arn| arn.resource.split_once(':'));
     let (kind, id) = resource.unwrap_or_default();
-    let (visit, id) = (Visit { context, edit }, id.to_ascii_lowercase());
+    let visit = Visit { context, edit };
+    let id = id.to_ascii_lowercase();
     retry(|| visit.resource(name, kind, &id)).await
 }
 

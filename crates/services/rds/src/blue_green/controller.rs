@@ -6,11 +6,11 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Controller, Endpoint, Plan, Roster, Txn, View, key_of};
 
 use super::{Deployment, Pair, Side, SideState, Stage, rename};
-use crate::catalogue::is_major_upgrade;
 use crate::clusters::model::Cluster;
 use crate::clusters::records::member_endpoint_id;
 use crate::events::ResourceOwner;
 use crate::model::{Access, Instance};
+use crate::offerings::is_major_upgrade;
 
 /// Decides about blue/green deployments.
 pub struct DeploymentController {
@@ -20,7 +20,8 @@ pub struct DeploymentController {
 
 impl Controller for DeploymentController {
     fn plans(&mut self, view: &View, _roster: Roster) -> Result<Vec<Plan>, CatalogError> {
-        let (deployments, mut plans) = (view.list::<Deployment>()?, Vec::new());
+        let deployments = view.list::<Deployment>()?;
+        let mut plans = Vec::new();
         self.is_switching = deployments.iter().any(|it| it.record.stage.is_switching());
         for stored in deployments {
             let what = format!(
@@ -63,7 +64,9 @@ impl DeploymentController {
         pair: &Pair,
         now: UnixMillis,
     ) -> Result<Option<Txn>, CatalogError> {
-        let (mut next, mut txn, deployment) = (pair.clone(), Txn::new(), &pair.stored.record);
+        let mut next = pair.clone();
+        let mut txn = Txn::new();
+        let deployment = &pair.stored.record;
         let invalid = |why: &str| Stage::Invalid(why.to_owned());
         match (pair.stage(), pair.sides()) {
             (Stage::Deleting, _) => return removal(view, pair),

@@ -71,7 +71,8 @@ impl Side {
 impl Pair {
     /// Gives the green side the blue one's standby, backups, replicas and readers. Returns the further records.
     pub(super) fn complete_green(&mut self) -> Txn {
-        let (deployment, mut txn) = (&mut self.stored.record, Txn::new());
+        let deployment = &mut self.stored.record;
+        let mut txn = Txn::new();
         match (&self.blue, &mut self.green) {
             (Some(Side::Instance(blue)), Some(Side::Instance(green))) => {
                 let settings = &mut green.record.settings;

@@ -39,7 +39,8 @@ pub(super) fn exchange(
         (Side::Cluster(blue), Side::Cluster(green)) => clusters(txn, deployment, blue, green, &old),
         (Side::Instance(primary), Side::Instance(successor)) => {
             let mut txn = instances(view, txn, primary.clone(), successor.clone(), &old)?;
-            let (mut left, mut theirs) = (Vec::new(), green.replicas(view)?);
+            let mut left = Vec::new();
+            let mut theirs = green.replicas(view)?;
             theirs
                 .iter_mut()
                 .for_each(|it| it.record.source = Some(primary.id.clone()));
@@ -69,11 +70,9 @@ fn instances(
     mut green: Stored<Instance>,
     old: &str,
 ) -> Result<Txn, CatalogError> {
-    let (from, to, old_name) = (
-        &mut blue.record,
-        &mut green.record,
-        format!("{}{old}", blue.id),
-    );
+    let from = &mut blue.record;
+    let to = &mut green.record;
+    let old_name = format!("{}{old}", blue.id);
     swap(&mut from.endpoint, &mut to.endpoint);
     swap(&mut from.settings.port_asked, &mut to.settings.port_asked);
     swap(
@@ -111,11 +110,9 @@ fn clusters(
     green: &Stored<Cluster>,
     old: &str,
 ) -> Txn {
-    let (mut from, mut to, old_name) = (
-        blue.record.clone(),
-        green.record.clone(),
-        format!("{}{old}", blue.id),
-    );
+    let mut from = blue.record.clone();
+    let mut to = green.record.clone();
+    let old_name = format!("{}{old}", blue.id);
     swap(&mut from.settings.port_asked, &mut to.settings.port_asked);
     swap(
         &mut from.settings.master_secret,
@@ -128,7 +125,8 @@ fn clusters(
     to.settings.deletion_protection |= from.settings.deletion_protection;
     to.tags.clone_from(&from.tags);
     for name in blue.record.members.keys() {
-        let (green_name, old_name) = (deployment.green_name(name), format!("{name}{old}"));
+        let green_name = deployment.green_name(name);
+        let old_name = format!("{name}{old}");
         let Some((member, successor)) = from
             .members
             .get_mut(name)

@@ -73,7 +73,7 @@ impl Side {
 
     /// The engine, its version, and the version that users see.
     pub(crate) fn engine(&self) -> (&str, &str, &str) {
-        either!(self, it => (&it.record.settings.engine, &it.record.settings.engine_version, it.record.settings.version_told()))
+        either!(self, it => (&it.record.settings.engine, &it.record.settings.engine_version, it.record.settings.reported_version()))
     }
 
     pub(crate) fn master(&self) -> (&str, &PasswordVerifier) {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::catalogue::Program;
 use crate::clusters::model::{Capacity, Cluster, ClusterMember, ClusterParameterGroup, Scaling};
 use crate::effective::{EffectiveError, effective_for, force_ssl};
 use crate::model::ParameterGroup;
+use crate::offerings::Program;
 use crate::parameters::WantedParameters;
 
 /// The parameters that an engine gets, apart from those that its role dictates.

@@ -14,11 +14,11 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::{Endpoint, Stored, Txn};
 
-use crate::catalogue::Program;
 use crate::clusters::model::{
     Cluster, ClusterMember, ClusterUpgrade, MemberDesired, MemberOrder, Volume,
 };
 use crate::model::{Desired, MemberState, ParametersApplied, Secret};
+use crate::offerings::Program;
 
 /// Replaces a cluster's record, with the endpoints that differ from those of the record as read.
 pub fn change(stored: &Stored<Cluster>, record: &Cluster) -> Txn {

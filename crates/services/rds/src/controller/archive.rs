@@ -23,7 +23,8 @@ pub(super) fn plan_notices(world: &World, notices: &[Stored<ArchiveNotice>]) -> 
     let mut untold = backed_up(world);
     let mut plans = Vec::new();
     for notice in notices {
-        let (resource, node) = (untold.remove(notice.id.as_str()), &notice.record.node);
+        let resource = untold.remove(notice.id.as_str());
+        let node = &notice.record.node;
         let is_known = world.roster.nodes().any(|(known, _)| known == node);
         let txn = Txn::new().remove(notice);
         let txn = match resource {

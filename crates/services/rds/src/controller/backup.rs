@@ -93,10 +93,8 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
         .find(|following| following.id == backup.id && following.record.contact != Contact::Ended);
     if let Some(Purpose::Backups(days)) = replication.map(|following| following.record.purpose) {
         // Their source may be lost, so they age by their last moment and not by the clock.
-        let (chains, bases) = (
-            &backup.record.chains,
-            bases_of(&automated(world, &backup.id)),
-        );
+        let chains = &backup.record.chains;
+        let bases = bases_of(&automated(world, &backup.id));
         let start = quorate_backup::retention_start(chains, &bases, world.now);
         return plan_expiry(world, backup, decide_expiry(chains, &bases, days, start)?);
     }
@@ -188,7 +186,8 @@ fn plan_failure(world: &World, snapshot: &Stored<Snapshot>) -> Plan {
         ..snapshot.record.clone()
     };
     let message = "Manual snapshot failed: its DB instance was deleted";
-    let (owner, category) = (&world.config.owner, EventCategory::Failure);
+    let owner = &world.config.owner;
+    let category = EventCategory::Failure;
     let (id, event) = instance_snapshot_event(world.now, owner, &snapshot.id, message, category);
     Plan {
         txn: Txn::new().replace(snapshot, &record).put(&id, &event),
@@ -264,7 +263,7 @@ mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
     use crate::controller::plan::plan_instance;
-    use crate::controller::world::tests::look;
+    use crate::controller::world::tests::poll;
     use crate::model::{Desired, Status};
 
     async fn carry_out(region: &Region, plans: Vec<Plan>) {
@@ -299,18 +298,18 @@ mod tests {
             .iter()
             .fold(Txn::new(), |txn, (id, s)| txn.insert(id, s));
         region.catalog.commit(txn).await.unwrap();
-        carry_out(&region, plan_orphans(&look(&region))).await;
+        carry_out(&region, plan_orphans(&poll(&region))).await;
         assert_eq!(status(&region, "seed").await, SnapshotStatus::Deleting);
         assert_eq!(status(&region, "late").await, SnapshotStatus::Creating);
 
         let stored = region.catalog.read::<Instance>("one").await.unwrap();
         let txn = Txn::new().remove(&stored.unwrap());
         region.catalog.commit(txn).await.unwrap();
-        carry_out(&region, plan_orphans(&look(&region))).await;
+        carry_out(&region, plan_orphans(&poll(&region))).await;
         assert_eq!(status(&region, "daily").await, SnapshotStatus::Deleting);
         assert_eq!(status(&region, "kept").await, SnapshotStatus::Available);
         assert_eq!(status(&region, "late").await, SnapshotStatus::Failed);
-        assert!(plan_orphans(&look(&region)).is_empty());
+        assert!(plan_orphans(&poll(&region)).is_empty());
     }
 
     #[tokio::test]
@@ -333,7 +332,7 @@ mod tests {
                 true
             };
             region.catalog.update("last", end).await.unwrap();
-            let world = look(&region);
+            let world = poll(&region);
             let plan = plan_instance(&world, world.instances.iter().next().unwrap());
             carry_out(&region, plan.into_iter().collect()).await;
             let instance = region.instance("one").await;

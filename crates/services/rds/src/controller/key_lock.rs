@@ -11,10 +11,10 @@ use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records;
 use crate::decide::key_lock::{KeyStep, Phase, decide_key_lock};
 use crate::events::{ResourceOwner, cluster_event, instance_event};
-use crate::model::{Desired, EventCategory, Instance, KeyLock, Status, name_told};
+use crate::model::{Desired, EventCategory, Instance, KeyLock, Status, reported_name};
 
 /// Each of its decisions follows a change of the catalog, which wakes it.
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const POLL_EVERY: Duration = Duration::from_secs(60);
 
 /// Makes instances and clusters follow their keys.
 pub struct KeyLockController(pub ResourceOwner);
@@ -35,7 +35,7 @@ impl Controller for KeyLockController {
     }
 
     fn rest(&self) -> Duration {
-        LOOK_EVERY
+        POLL_EVERY
     }
 }
 
@@ -99,7 +99,7 @@ impl KeyLockController {
     }
 
     fn tell_instance(&self, txn: Txn, instance: &str, lock: Option<KeyLock>) -> Txn {
-        let (message, category) = event_of(lock, &format!("instance {}", name_told(instance)));
+        let (message, category) = event_of(lock, &format!("instance {}", reported_name(instance)));
         let (id, event) = instance_event(UnixMillis::now(), &self.0, instance, &message, category);
         txn.put(&id, &event)
     }

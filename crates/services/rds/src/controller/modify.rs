@@ -256,7 +256,8 @@ fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id
         .discard::<Endpoint>(&member_endpoint_id(&stored.id))
         .put(&member_endpoint_id(new_id), &endpoint)
         .put(&event_id, &event);
-    let (before, after) = ((&*stored.id, &stored.record), (new_id, &record));
+    let before = (&*stored.id, &stored.record);
+    let after = (new_id, &record);
     txn = change_endpoints(txn, Some(before), Some(after));
     for replica in world.replicas(&stored.id) {
         let mut renamed = replica.record.clone();
@@ -273,7 +274,7 @@ fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id
 mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
-    use crate::controller::world::tests::look;
+    use crate::controller::world::tests::poll;
 
     #[tokio::test]
     async fn an_instance_keeps_its_name_when_the_new_one_is_taken() {
@@ -288,7 +289,7 @@ mod tests {
                 instance.pending.apply_now = true;
             })
             .await;
-        let world = look(&region);
+        let world = poll(&region);
         let stored = world.instances.iter().find(|i| i.id == "one").unwrap();
         let plan = plan_modification(&world, stored).unwrap();
         assert_eq!(plan.what, "one: not renamed");

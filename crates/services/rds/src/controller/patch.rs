@@ -2,11 +2,11 @@
 
 use quorate_control::{Plan, Stored};
 
-use crate::catalogue::{program_version, series_of, version_key};
 use crate::controller::plan::change;
 use crate::controller::world::World;
 use crate::decide::patch::{is_patched_now, newer_version};
 use crate::model::{EventCategory, Host, Instance, Status};
+use crate::offerings::{program_version, series_of, version_key};
 
 /// Has an instance take the newest minor version of its hosts, when that is due.
 pub(super) fn plan_patch(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
@@ -27,8 +27,10 @@ pub(super) fn plan_patch(world: &World, stored: &Stored<Instance>) -> Option<Pla
 pub(super) fn plan_replica_patch(world: &World, source: &Stored<Instance>) -> Option<Plan> {
     let version = source.record.pending.engine_version.as_ref()?;
     let replica = world.replicas(&source.id).find(|Stored { record, .. }| {
-        let (program, present) = (record.program(), &record.settings.engine_version);
-        let (wanted, runs) = (program_version(version), program_version(present));
+        let program = record.program();
+        let present = &record.settings.engine_version;
+        let wanted = program_version(version);
+        let runs = program_version(present);
         let has_it = |node| {
             world
                 .host(node)
@@ -78,13 +80,13 @@ fn order_patch(world: &World, stored: &Stored<Instance>, version: String, messag
 mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
-    use crate::controller::world::tests::look;
+    use crate::controller::world::tests::poll;
 
     #[tokio::test]
     async fn an_instance_takes_a_newer_version_in_its_window_alone() {
         let region = Region::new().await;
         region.available("one", "&EngineVersion=15.17").await;
-        let mut world = look(&region);
+        let mut world = poll(&region);
         let at = |text| quorate_base::UnixMillis::from_iso8601(text).unwrap();
         let mut one = world.instances.get("one").unwrap().clone();
         one.record.settings.maintenance_window = String::from("sun:05:00-sun:05:30");

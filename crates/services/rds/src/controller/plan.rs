@@ -3,7 +3,6 @@
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::{Endpoint, Plan, Stored, Txn};
 
-use crate::catalogue::version_notice;
 use crate::clusters::model::MemberName;
 use crate::clusters::multi_az::change_endpoints;
 use crate::clusters::records::{member_endpoint_id, protocol_of};
@@ -13,7 +12,7 @@ use crate::controller::modify::plan_modification;
 use crate::controller::patch::plan_patch;
 use crate::controller::rollback::plan_resumption;
 use crate::controller::second::{awaits_exchange, plan_second};
-use crate::controller::storage::{plan_storage, room_of};
+use crate::controller::storage::{plan_storage, space_of};
 use crate::controller::succession::plan_succession;
 use crate::controller::trial::plan_trial;
 use crate::controller::world::World;
@@ -23,13 +22,14 @@ use crate::events::instance_event;
 use crate::model::{
     Desired, EventCategory, Instance, MemberState, Order, Secret, SnapshotStatus, Status,
 };
+use crate::offerings::version_notice;
 use crate::parameters::parameters_in_force;
 use crate::proxies::{Clearance, Interruption};
 
 /// How far a standby may be behind when it takes over by plan. MySQL tells whole seconds.
 const HAND_OVER_LAG_MS: u64 = 1_000;
 
-type Told<'a> = (&'a str, EventCategory);
+type EventDraft<'a> = (&'a str, EventCategory);
 
 /// The first change that is due to an instance, if any is.
 pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
@@ -58,10 +58,11 @@ pub(crate) fn change(
     world: &World,
     stored: &Stored<Instance>,
     record: &Instance,
-    told: &[Told<'_>],
+    told: &[EventDraft<'_>],
     what: &str,
 ) -> Plan {
-    let (before, after) = ((&*stored.id, &stored.record), (&*stored.id, record));
+    let before = (&*stored.id, &stored.record);
+    let after = (&*stored.id, record);
     let txn = change_endpoints(Txn::new(), Some(before), Some(after));
     let mut txn = txn.replace(stored, record);
     for (message, category) in told {
@@ -103,7 +104,7 @@ fn plan_primary(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let mut record = instance.clone();
     record.topology.primary = Some(node.clone());
     record.topology.place(&node, world.now);
-    let notice = version_notice(&settings.engine_version, settings.version_told());
+    let notice = version_notice(&settings.engine_version, settings.reported_version());
     let told = notice
         .as_deref()
         .map(|notice| (notice, EventCategory::Notification));
@@ -140,7 +141,7 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         standby_alive: topology
             .standby()
             .is_some_and(|(node, _)| world.roster.is_alive(node)),
-        only_standby_has_room: only_standby_has_room(world, instance),
+        only_standby_has_space: only_standby_has_space(world, instance),
         only_standby_stays: world.roster.leaves(primary)
             && topology
                 .standby()
@@ -254,7 +255,7 @@ fn awaits_replay(world: &World, instance: &Instance) -> bool {
 }
 
 /// A missing report counts against a change of primary.
-fn only_standby_has_room(world: &World, instance: &Instance) -> bool {
+fn only_standby_has_space(world: &World, instance: &Instance) -> bool {
     let is_full = |node: &NodeId| Some(world.report(node, &instance.resource_id)?.storage_full);
     let topology = &instance.topology;
     let (Some(primary), Some((standby, _))) = (&topology.primary, topology.standby()) else {
@@ -372,7 +373,7 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         // It evaluates formulas, and an available instance does not wait for it.
         parameters_in_force: instance.status != Status::Available
             && parameters_in_force(instance, group),
-        room: room_of(world, instance),
+        space: space_of(world, instance),
         all_stopped,
     };
     let next = decide_status(instance, facts)?;
@@ -381,7 +382,7 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     if next.to == Status::Available {
         record.status_detail = None;
     }
-    let told: Vec<Told<'_>> = next.message.iter().map(|m| (*m, next.category)).collect();
+    let told: Vec<EventDraft<'_>> = next.message.iter().map(|m| (*m, next.category)).collect();
     Some(change(
         world,
         stored,

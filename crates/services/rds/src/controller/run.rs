@@ -13,8 +13,8 @@ use crate::model::{Instance, Snapshot};
 use crate::proxies::Drain;
 
 /// Longest time between two looks while there are DB instances, and while there are none.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
-const IDLE_LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_millis(200);
+const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 
 /// Decides about DB instances.
 pub struct RdsController {
@@ -35,7 +35,7 @@ impl RdsController {
 
 impl Controller for RdsController {
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
-        let world = &World::look(view, roster, &self.config)?;
+        let world = &World::poll(view, roster, &self.config)?;
         self.has_instances = !world.instances.is_empty();
         let instances = world.instances.iter();
         let plans = instances.filter_map(|stored| plan_instance(world, stored));
@@ -54,7 +54,7 @@ impl Controller for RdsController {
         roster: Roster,
         changed: &ChangedKeys,
     ) -> Result<Vec<Plan>, CatalogError> {
-        let world = &World::look(view, roster, &self.config)?;
+        let world = &World::poll(view, roster, &self.config)?;
         Ok(world
             .instances
             .among(changed)
@@ -68,9 +68,9 @@ impl Controller for RdsController {
 
     fn rest(&self) -> Duration {
         if self.has_instances {
-            LOOK_EVERY
+            POLL_EVERY
         } else {
-            IDLE_LOOK_EVERY
+            IDLE_POLL_EVERY
         }
     }
 }
@@ -79,7 +79,7 @@ impl Controller for RdsController {
 mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
-    use crate::controller::world::tests::look;
+    use crate::controller::world::tests::poll;
 
     #[tokio::test]
     async fn a_change_has_only_its_own_instance_read_and_planned() {
@@ -89,11 +89,11 @@ mod tests {
         region.available("one", "").await;
         region.available("two", "").await;
         region.change("one", delete).await;
-        let before = look(&region);
+        let before = poll(&region);
         let seen = view.revision();
         region.change("two", delete).await;
 
-        let after = look(&region);
+        let after = poll(&region);
         assert!(std::ptr::eq(
             before.instances.get("one").unwrap(),
             after.instances.get("one").unwrap()

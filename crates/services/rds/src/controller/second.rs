@@ -18,7 +18,8 @@ pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Pl
     if instance.cluster.is_none() || instance.desired != Desired::Running {
         return None;
     }
-    let (roster, second) = (&world.roster, topology.second.as_ref());
+    let roster = &world.roster;
+    let second = topology.second.as_ref();
     let first = topology.standby().map(|(node, _)| node);
     let replaced = world.config.standby_replace_after_ms;
     let step = decide_second(&SecondFacts {

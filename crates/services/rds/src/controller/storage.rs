@@ -4,7 +4,7 @@ use quorate_control::{Plan, Stored};
 
 use crate::controller::plan::change;
 use crate::controller::world::World;
-use crate::decide::lifecycle::Room;
+use crate::decide::lifecycle::DiskSpace;
 use crate::decide::storage::{Allocation, StorageStep, decide_storage};
 use crate::model::{EventCategory, Instance, MemberReport};
 
@@ -14,26 +14,27 @@ fn primary_report(world: &World, instance: &Instance) -> Option<MemberReport> {
 }
 
 /// Whether the primary has room, as its agent reported last. The agent may not have heard yet of storage that was added.
-pub(super) fn room_of(world: &World, instance: &Instance) -> Room {
+pub(super) fn space_of(world: &World, instance: &Instance) -> DiskSpace {
     let Some(report) = primary_report(world, instance) else {
-        return Room::Unknown;
+        return DiskSpace::Unknown;
     };
     let allocation = Allocation::of(instance, world.config.storage_gib_bytes);
     let is_used_up = |bytes| allocation.is_used_up(bytes, true);
     if report.storage_full {
-        Room::NoneOnDisk
+        DiskSpace::NoneOnDisk
     } else if !report.data.reads_only {
-        Room::Enough
+        DiskSpace::Enough
     } else if report.data.bytes.is_some_and(is_used_up) {
-        Room::UsedUp
+        DiskSpace::UsedUp
     } else {
-        Room::Added
+        DiskSpace::Added
     }
 }
 
 /// The next change to an instance's storage, if one is due.
 pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
-    let (instance, config) = (&stored.record, &world.config);
+    let instance = &stored.record;
+    let config = &world.config;
     let data = primary_report(world, instance)?.data;
     let gib_bytes = config.storage_gib_bytes;
     let step = decide_storage(instance, data, gib_bytes, config.storage_growth, world.now)?;
@@ -100,7 +101,8 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
 /// Storage never shrinks: what waits for the maintenance window counts only where it is more.
 fn take_size(record: &mut Instance, size: u32) {
     record.settings.allocated_storage_gib = size;
-    let (settings, pending) = (&mut record.settings, &mut record.pending);
+    let settings = &mut record.settings;
+    let pending = &mut record.pending;
     pending.allocated_storage_gib = pending.allocated_storage_gib.filter(|asked| *asked > size);
     settings.max_allocated_storage_gib = settings
         .max_allocated_storage_gib
@@ -136,7 +138,7 @@ mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
     use crate::controller::plan::plan_instance;
-    use crate::controller::world::tests::look_with;
+    use crate::controller::world::tests::poll_with;
     use crate::model::{DataReport, EngineState, Event, Status, StorageState};
 
     const GIB: u64 = 1 << 30;
@@ -159,7 +161,7 @@ mod tests {
         loop {
             let report = serde_json::to_vec(&report).unwrap();
             let observed = [(key.clone(), report.into())];
-            let world = look_with(region, "us-east-1a-1", observed.into());
+            let world = poll_with(region, "us-east-1a-1", observed.into());
             let stored = world.instances.iter().next().unwrap();
             let plan = plan_storage(&world, stored).or_else(|| {
                 let plan = plan_instance(&world, stored)?;

@@ -21,14 +21,16 @@ pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<
         return None;
     }
     let had_the_name = |other: &&Stored<Instance>| {
-        let (record, former) = (&other.record, other.record.former_name.as_ref());
+        let record = &other.record;
+        let former = other.record.former_name.as_ref();
         other.id != heir.id
             && former.is_some_and(|former| former.id == heir.id && former.at == record.endpoint)
             // With another port clients need another connection string at AWS too.
             && record.settings.port_asked == heir.record.settings.port_asked
     };
     let old = world.instances.iter().find(had_the_name)?;
-    let (mut new_record, mut old_record) = (heir.record.clone(), old.record.clone());
+    let mut new_record = heir.record.clone();
+    let mut old_record = old.record.clone();
     std::mem::swap(&mut new_record.endpoint, &mut old_record.endpoint);
     old_record.former_name = None;
     let message = format!(
@@ -47,7 +49,8 @@ pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<
         "The DB instance has a new endpoint: the old one belongs to the name {}",
         heir.id
     );
-    let (owner, category) = (&world.config.owner, EventCategory::Notification);
+    let owner = &world.config.owner;
+    let category = EventCategory::Notification;
     let (event_id, event) = instance_event(world.now, owner, &old.id, &message, category);
     plan.txn = plan.txn.replace(old, &old_record).put(&event_id, &event);
     for (stored, record) in [(heir, &new_record), (old, &old_record)] {

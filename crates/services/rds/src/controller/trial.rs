@@ -2,12 +2,12 @@
 
 use quorate_control::{Plan, Stored, Txn};
 
-use crate::catalogue::major_of;
 use crate::controller::backup::automated;
 use crate::controller::world::World;
 use crate::decide::backup::choose_restore;
 use crate::decide::trial::{TrialStep, decide_trial};
 use crate::model::{Instance, InstanceBackup, Status, Trial};
+use crate::offerings::major_of;
 
 /// A trial that goes on for longer is given up.
 const TRIAL_MAX_MS: u64 = 24 * 3_600_000;
@@ -42,11 +42,10 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
     if !is_due || stored.record.status != Status::Available {
         return None;
     }
-    let (id, log) = (&stored.record.resource_id, &backup.record);
-    let (days, own) = (
-        stored.record.settings.backup_retention_days,
-        automated(world, id),
-    );
+    let id = &stored.record.resource_id;
+    let log = &backup.record;
+    let days = stored.record.settings.backup_retention_days;
+    let own = automated(world, id);
     let choose = |to| choose_restore(id, log, &own, days, to, world.now);
     // One of before an upgrade to another major version is tried no more: the next snapshot is taken at once.
     let base = world.snapshots.get(&choose(None).ok()?.snapshot)?;
@@ -55,7 +54,8 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
     if versions[0] != versions[1] {
         return None;
     }
-    let (mut record, epoch) = (log.clone(), stored.record.topology.epoch);
+    let mut record = log.clone();
+    let epoch = stored.record.topology.epoch;
     let what = match decide_trial(log.checksums.as_ref(), epoch, choose, every_ms, world.now)? {
         TrialStep::Order(order) => {
             if order.outcome.is_none() {

@@ -157,12 +157,12 @@ mod tests {
     use super::*;
     use crate::api::tests::world::World as Region;
     use crate::controller::modify::plan_modification;
-    use crate::controller::world::tests::look;
+    use crate::controller::world::tests::poll;
     use crate::model::Snapshot;
     use crate::model::SnapshotStatus;
 
     async fn next(region: &Region) -> Instance {
-        let world = look(region);
+        let world = poll(region);
         let plan = plan_modification(&world, world.instances.iter().next().unwrap()).unwrap();
         region.catalog.commit(plan.txn).await.unwrap();
         region.instance("one").await
@@ -217,7 +217,7 @@ mod tests {
         region.ok(&ask).await;
         region.settle("two").await;
         let plan_two = || {
-            let world = look(&region);
+            let world = poll(&region);
             let two = world.instances.iter().find(|i| i.id == "two").unwrap();
             plan_modification(&world, two)
         };

@@ -14,7 +14,7 @@ use crate::events::{ResourceOwner, instance_snapshot_event};
 use crate::model::{EventCategory, InstanceBackup, Snapshot, SnapshotObject, SnapshotStatus};
 use crate::packs::{self, PacksError};
 
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_secs(5);
 
 /// Why a snapshot was not removed.
 #[derive(Debug, thiserror::Error)]
@@ -45,18 +45,18 @@ pub async fn run_snapshot_upkeep(
         .watch(&[key_of::<Snapshot>(""), key_of::<InstanceBackup>("")]);
     loop {
         bell.mark_unchanged();
-        let looked = look(&replica, archive.as_ref(), &owner).await;
-        if let Err(error) = &looked {
+        let polled = poll(&replica, archive.as_ref(), &owner).await;
+        if let Err(error) = &polled {
             tracing::warn!(%error, "snapshots of instances could not be removed");
         }
         tokio::select! {
-            _ = bell.changed(), if looked.is_ok() => {}
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            _ = bell.changed(), if polled.is_ok() => {}
+            () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }
 }
 
-async fn look(
+async fn poll(
     replica: &Arc<Replica>,
     archive: Option<&Archive>,
     owner: &ResourceOwner,

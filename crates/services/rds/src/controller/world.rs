@@ -6,13 +6,13 @@ use std::sync::Arc;
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{CatalogError, Endpoint, Mirror, PortTable, Roster, Stored, View};
 
-use crate::catalogue::{Program, program_version};
 use crate::clusters::model::{Cluster, ClusterParameterGroup};
 use crate::controller::ControllerConfig;
 use crate::decide::placement::{NodeFacts, decide_placement};
 use crate::model::{
     Follower, Following, Host, Instance, InstanceBackup, MemberReport, ParameterGroup, Snapshot,
 };
+use crate::offerings::{Program, program_version};
 
 /// The catalog and the sessions at one moment.
 pub struct World {
@@ -50,7 +50,7 @@ impl World {
     ///
     /// # Errors
     /// When a record cannot be read.
-    pub fn look(
+    pub fn poll(
         view: &View,
         roster: Roster,
         config: &ControllerConfig,
@@ -187,12 +187,12 @@ pub(super) mod tests {
     use crate::events::ResourceOwner;
 
     /// What a controller sees of a region whose nodes have not reported yet.
-    pub(in crate::controller) fn look(region: &Region) -> World {
+    pub(in crate::controller) fn poll(region: &Region) -> World {
         see(region, Vec::new())
     }
 
     /// The same, with what one node has reported.
-    pub(in crate::controller) fn look_with(
+    pub(in crate::controller) fn poll_with(
         region: &Region,
         node: &str,
         observed: Observations,
@@ -225,6 +225,6 @@ pub(super) mod tests {
         };
         let view = region.catalog.view();
         let roster = Roster::new(view, sessions, BTreeMap::new()).unwrap();
-        World::look(view, roster, &config).unwrap()
+        World::poll(view, roster, &config).unwrap()
     }
 }

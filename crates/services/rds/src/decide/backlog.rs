@@ -20,7 +20,7 @@ pub struct Backlog {
 impl Backlog {
     /// Takes in how many whole seconds ago the change that is being applied was logged; none when all is applied. `is_ordered` says
     /// whether a planned failover is asked for.
-    pub fn look(&mut self, behind_s: Option<u64>, is_ordered: bool, now: Instant) -> Takeover {
+    pub fn poll(&mut self, behind_s: Option<u64>, is_ordered: bool, now: Instant) -> Takeover {
         self.behind_since = behind_s.map(|_| self.behind_since.unwrap_or(now));
         self.ordered_since = is_ordered.then(|| self.ordered_since.unwrap_or(now));
         // A second more, as the server counts whole ones.
@@ -43,9 +43,10 @@ mod tests {
 
     /// Rows: the second of the look, how far behind, whether ordered; then whether a failover waits, and whether it is slow.
     fn play(rows: &[(u64, Option<u64>, bool, bool, bool)]) {
-        let (start, mut backlog) = (Instant::now(), Backlog::default());
+        let start = Instant::now();
+        let mut backlog = Backlog::default();
         for &(second, behind_s, is_ordered, waits, is_slow) in rows {
-            let seen = backlog.look(behind_s, is_ordered, start + Duration::from_secs(second));
+            let seen = backlog.poll(behind_s, is_ordered, start + Duration::from_secs(second));
             assert_eq!(seen, Takeover { waits, is_slow }, "second {second}");
         }
     }

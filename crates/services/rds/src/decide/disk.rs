@@ -45,7 +45,7 @@ impl Disk {
 
     /// Whether a primary may move here. It must not move to a disk that is about to be full too, least of all to the same one.
     #[must_use]
-    pub fn has_room_to_lead(self) -> bool {
+    pub fn has_space_to_lead(self) -> bool {
         self.free_bytes >= (2 * self.reserve_bytes()).max(4 * RESERVE_BYTES_MIN)
     }
 
@@ -77,7 +77,7 @@ mod tests {
                 total_bytes: 100 << 30,
                 free_bytes: free_mib << 20,
             };
-            assert_eq!(disk.has_room_to_lead(), leads);
+            assert_eq!(disk.has_space_to_lead(), leads);
             assert_eq!(disk.temporary_bytes_max(0) >> 20, temporary_mib);
             assert_eq!([false, true].map(|was| disk.stops_writes(was)), writes);
             assert_eq!([false, true].map(|was| disk.stops_follower(was)), follower);

@@ -23,7 +23,7 @@ pub struct FailoverFacts<'a> {
     /// Whether the standby's node renews its session.
     pub standby_alive: bool,
     /// Whether no room is left where the primary's data lies, while there is where the standby's does.
-    pub only_standby_has_room: bool,
+    pub only_standby_has_space: bool,
     /// Whether the primary's node is to leave the region, and the standby's is not.
     pub only_standby_stays: bool,
 }
@@ -53,7 +53,7 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         order,
         primary_alive,
         standby_alive,
-        only_standby_has_room,
+        only_standby_has_space,
         only_standby_stays,
     } = facts;
     if *desired != Desired::Running || topology.primary.is_none() {
@@ -75,7 +75,7 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         Some("a user asked for it")
     } else if matches!(order, Some(Order::HandOver)) {
         Some("the standby runs with the new class or version")
-    } else if *only_standby_has_room && topology.is_serving() {
+    } else if *only_standby_has_space && topology.is_serving() {
         Some("the primary has no storage left")
     } else if *only_standby_stays && topology.is_serving() {
         Some("the primary's node is leaving the region")
@@ -134,7 +134,7 @@ mod tests {
             order: ordered.then_some(&Order::RebootWithFailover),
             primary_alive,
             standby_alive,
-            only_standby_has_room: false,
+            only_standby_has_space: false,
             only_standby_stays: false,
         })
     }
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_primary_without_room_hands_over_to_a_standby_that_has_some() {
+    fn a_primary_without_space_hands_over_to_a_standby_that_has_some() {
         for (in_sync, standby_alive) in [(true, true), (false, true), (true, false)] {
             let facts = FailoverFacts {
                 topology: &topology(in_sync, false),
@@ -187,7 +187,7 @@ mod tests {
                 order: None,
                 primary_alive: true,
                 standby_alive,
-                only_standby_has_room: true,
+                only_standby_has_space: true,
                 only_standby_stays: false,
             };
             let promotes = matches!(decide_failover(&facts), FailoverDecision::Promote { .. });
@@ -204,7 +204,7 @@ mod tests {
                 order: None,
                 primary_alive: true,
                 standby_alive: true,
-                only_standby_has_room: false,
+                only_standby_has_space: false,
                 only_standby_stays: true,
             };
             let promotes = matches!(decide_failover(&facts), FailoverDecision::Promote { .. });
@@ -239,7 +239,7 @@ mod tests {
                 order: None,
                 primary_alive: true,
                 standby_alive,
-                only_standby_has_room: false,
+                only_standby_has_space: false,
                 only_standby_stays: false,
             });
             let promotes = matches!(decision, FailoverDecision::Promote { .. });
@@ -258,7 +258,7 @@ mod tests {
                 order: Some(&Order::RebootWithFailover),
                 primary_alive: false,
                 standby_alive: true,
-                only_standby_has_room: true,
+                only_standby_has_space: true,
                 only_standby_stays: true,
             };
             assert_eq!(decide_failover(&facts), FailoverDecision::Stay);

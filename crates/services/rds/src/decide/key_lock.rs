@@ -47,8 +47,10 @@ mod tests {
     #[test]
     fn only_a_resource_that_its_key_stopped_starts_again() {
         let mark = |resumes, is_final| Some(KeyLock { resumes, is_final });
-        let (ran, rested) = (mark(true, false), mark(false, false));
-        let (off, gone) = (Some(LockCause::Disabled), Some(LockCause::Deleted));
+        let ran = mark(true, false);
+        let rested = mark(false, false);
+        let off = Some(LockCause::Disabled);
+        let gone = Some(LockCause::Deleted);
         for (phase, before, cause, decision) in [
             (Running, None, None, None),
             (Running, None, off, Some((ran, Stop))),

@@ -9,14 +9,14 @@ pub struct StatusFacts {
     /// restart.
     pub parameters_in_force: bool,
     /// Whether the primary can take more data.
-    pub room: Room,
+    pub space: DiskSpace,
     /// Whether every member whose node is alive has stopped.
     pub all_stopped: bool,
 }
 
 /// Whether a primary can take more data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Room {
+pub enum DiskSpace {
     /// Nobody has said.
     Unknown,
     /// It can.
@@ -104,7 +104,7 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
             if settled
                 && facts.parameters_in_force
                 && credentials_in_force
-                && facts.room != Room::Added =>
+                && facts.space != DiskSpace::Added =>
         {
             let message = "Finished applying modification to the DB instance";
             moved(
@@ -137,7 +137,7 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
             EventCategory::Availability,
         ),
         Status::Available | Status::StorageFull => {
-            decide_full(instance.status, facts.room, topology.is_serving())
+            decide_full(instance.status, facts.space, topology.is_serving())
         }
         Status::Failed if is_up => moved(
             Status::Available,
@@ -149,16 +149,16 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
 }
 
 /// Whether an instance becomes full, or comes back from that.
-fn decide_full(status: Status, room: Room, serves: bool) -> Option<StatusMove> {
+fn decide_full(status: Status, space: DiskSpace, serves: bool) -> Option<StatusMove> {
     let full = |message| moved(Status::StorageFull, message, EventCategory::LowStorage);
-    match (status, room) {
-        (Status::Available, Room::NoneOnDisk) => full(
+    match (status, space) {
+        (Status::Available, DiskSpace::NoneOnDisk) => full(
             "DB instance has exhausted its storage: free up space on the disk that holds its data",
         ),
-        (Status::Available, Room::UsedUp) => {
+        (Status::Available, DiskSpace::UsedUp) => {
             full("Allocated storage has been exhausted. Allocate additional storage to resolve.")
         }
-        (Status::StorageFull, Room::Enough) if serves => moved(
+        (Status::StorageFull, DiskSpace::Enough) if serves => moved(
             Status::Available,
             "DB instance has free storage again",
             EventCategory::Recovery,

@@ -2,15 +2,16 @@
 
 use quorate_base::{UnixMillis, is_within_window};
 
-use crate::catalogue::{Program, program_version, series_of, version_key, with_program_version};
 use crate::model::{Desired, Host, Instance, Status};
+use crate::offerings::{Program, program_version, series_of, version_key, with_program_version};
 
 /// The newest version that all hosts of the instance's members have and that can take its data over; none when it runs with
 /// that one, or a later one.
 #[must_use]
 pub fn newer_version(instance: &Instance, hosts: &[&Host]) -> Option<String> {
     let recorded = &instance.settings.engine_version;
-    let (program, present) = (Program::of_version(recorded), program_version(recorded));
+    let program = Program::of_version(recorded);
+    let present = program_version(recorded);
     let (first, others) = hosts.split_first()?;
     let fits = |version: &&str| {
         series_of(program, version) == series_of(program, present)

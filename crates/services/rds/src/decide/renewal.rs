@@ -6,13 +6,14 @@
 
 use quorate_base::NodeId;
 
-use crate::catalogue::find_class;
 use crate::model::{Instance, Order, Status, Topology};
+use crate::offerings::find_class;
 
 /// The order that begins it, for an instance whose pending changes are due.
 #[must_use]
 pub fn decide_renewal(instance: &Instance) -> Order {
-    let (settings, pending) = (&instance.settings, &instance.pending);
+    let settings = &instance.settings;
+    let pending = &instance.pending;
     let memory = |class: &str| find_class(class).map(|class| class.memory_bytes);
     // A standby of PostgreSQL cannot run with fewer connections than its primary has.
     let shrinks = instance.program().traits().replicates_pages

@@ -157,7 +157,8 @@ async fn no_growth_reaches_the_threshold_but_the_last_one() {
 
 #[test]
 fn the_last_hour_tells_how_much_came() {
-    let (mut hour, began) = (LastHour::default(), Instant::now());
+    let mut hour = LastHour::default();
+    let began = Instant::now();
     let minutes = |minutes: u64| began + Duration::from_secs(minutes * 60);
     assert_eq!(hour.take(minutes(0), 100), 0);
     assert_eq!(hour.take(minutes(30), 400), 300);

@@ -17,19 +17,19 @@ const LASTING: u8 = 3;
 /// What a follower's looks have found so far.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StreamWatch {
-    looks_with_stream: u8,
+    polls_with_stream: u8,
     silent_since: Option<Instant>,
 }
 
 impl StreamWatch {
     /// Takes in one look. Answers whether a stream lasts, and since how long none does.
-    pub fn look(&mut self, streaming: bool, has_upstream: bool, now: Instant) -> (bool, Duration) {
-        self.looks_with_stream = if streaming {
-            self.looks_with_stream.saturating_add(1)
+    pub fn poll(&mut self, streaming: bool, has_upstream: bool, now: Instant) -> (bool, Duration) {
+        self.polls_with_stream = if streaming {
+            self.polls_with_stream.saturating_add(1)
         } else {
             0
         };
-        let streams = self.looks_with_stream >= LASTING;
+        let streams = self.polls_with_stream >= LASTING;
         if streams || !has_upstream {
             self.silent_since = None;
             return (streams, Duration::ZERO);
@@ -106,11 +106,12 @@ mod tests {
     };
 
     /// How long the follower has been silent after looks of one second each.
-    fn watched(looks: impl IntoIterator<Item = bool>) -> (bool, Duration) {
-        let (mut watch, mut now) = (StreamWatch::default(), Instant::now());
+    fn watched(polls: impl IntoIterator<Item = bool>) -> (bool, Duration) {
+        let mut watch = StreamWatch::default();
+        let mut now = Instant::now();
         let mut last = (false, Duration::ZERO);
-        for streaming in looks {
-            last = watch.look(streaming, true, now);
+        for streaming in polls {
+            last = watch.poll(streaming, true, now);
             now += Duration::from_secs(1);
         }
         last
@@ -118,7 +119,7 @@ mod tests {
 
     #[test]
     fn moments_of_a_stream_are_silence() {
-        let moments = (0..14).map(|look| look % 3 != 0);
+        let moments = (0..14).map(|poll| poll % 3 != 0);
         assert_eq!(watched(moments), (false, Duration::from_secs(13)));
         assert_eq!(watched([false, true, true, true]), (true, Duration::ZERO));
         let broken = [true, true, true, true, false, true];

@@ -7,17 +7,17 @@ use crate::decide::storage::Allocation;
 
 /// The room for a server's temporary files.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct TemporaryRoom {
+pub struct TemporarySpace {
     free_bytes: u64,
     /// Sessions always get this much, so that a full instance can still be read.
     least_bytes: u64,
 }
 
-impl TemporaryRoom {
+impl TemporarySpace {
     /// The room in a storage that holds `used_bytes` of other files.
     #[must_use]
-    pub fn beside(allocation: Allocation, used_bytes: u64) -> TemporaryRoom {
-        TemporaryRoom {
+    pub fn beside(allocation: Allocation, used_bytes: u64) -> TemporarySpace {
+        TemporarySpace {
             free_bytes: allocation.free_bytes(used_bytes),
             least_bytes: allocation.free_bytes(0) / 10,
         }
@@ -25,10 +25,10 @@ impl TemporaryRoom {
 
     /// The part of this room that the disk has.
     #[must_use]
-    pub fn on(self, disk: Disk, files: TemporaryFiles) -> TemporaryRoom {
+    pub fn on(self, disk: Disk, files: TemporaryFiles) -> TemporarySpace {
         let most = disk.temporary_bytes_max(files.session_bytes);
         let shared = disk.temporary_bytes_max(files.session_bytes + files.shared_bytes);
-        TemporaryRoom {
+        TemporarySpace {
             free_bytes: self.free_bytes.min(shared),
             least_bytes: self.least_bytes.min(most),
         }
@@ -75,9 +75,9 @@ mod tests {
             (100, (0, 0), (10, 0), false),
             (100, (0, 0), (11, 0), true),
         ] {
-            let room = TemporaryRoom::beside(allocation, used);
+            let space = TemporarySpace::beside(allocation, used);
             assert_eq!(
-                room.is_outgrown(files(before), files(now)),
+                space.is_outgrown(files(before), files(now)),
                 is_outgrown,
                 "{now:?}"
             );

@@ -56,7 +56,9 @@ pub fn decide_trial(
             Ok(restore) if restore.object.complete_at < Some(taken.began) => {
                 Some(TrialStep::Begin(restore))
             }
-            Err(Unrestorable::TooLate(_)) => give_up("the log of their moment was not archived"),
+            Err(Unrestorable::TooLate(_)) => {
+                give_up("the log of their point in time was not archived")
+            }
             // The snapshot may be later than their moment, or that lies in a gap.
             _ => Some(anew),
         },

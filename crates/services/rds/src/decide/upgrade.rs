@@ -5,9 +5,9 @@
 
 use quorate_control::Stored;
 
-use crate::catalogue::{Program, family_of, major_of, program_version, series_of, version_key};
 use crate::model::SnapshotStatus;
 use crate::model::{Instance, MajorUpgrade, UpgradeStage};
+use crate::offerings::{Program, family_of, major_of, program_version, series_of, version_key};
 
 /// The next step of an upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -236,7 +236,8 @@ mod tests {
         let of_version = |id: &str, version: &str| {
             let mut record = replica.clone();
             record.settings.engine_version = version.to_owned();
-            let (id, revision) = (id.to_owned(), quorate_base::Revision::default());
+            let id = id.to_owned();
+            let revision = quorate_base::Revision::default();
             Stored {
                 id,
                 revision,

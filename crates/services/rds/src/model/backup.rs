@@ -231,7 +231,8 @@ mod tests {
 
     #[test]
     fn the_engine_that_leads_now_is_archived_and_no_earlier_one() {
-        let (old, new) = (archiver(1, "a"), archiver(2, "b"));
+        let old = archiver(1, "a");
+        let new = archiver(2, "b");
         let backup = InstanceBackup::default().taken_on(&old).unwrap();
         let backup = backup
             .changed(&old, |b| b.add(&file(0, 0, 0), &place(7), UnixMillis(1)))

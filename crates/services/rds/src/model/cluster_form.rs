@@ -71,7 +71,7 @@ pub fn cluster_named(id: &str) -> Option<&str> {
 
 /// What users call something by its id in the tables of instances.
 #[must_use]
-pub fn name_told(id: &str) -> &str {
+pub fn reported_name(id: &str) -> &str {
     cluster_named(id).unwrap_or(id)
 }
 
@@ -98,7 +98,10 @@ mod tests {
             "identifiers of users are in lower case"
         );
         assert_eq!(cluster_named(&id), Some("books"));
-        assert_eq!((name_told(&id), name_told("books")), ("books", "books"));
+        assert_eq!(
+            (reported_name(&id), reported_name("books")),
+            ("books", "books")
+        );
         assert_eq!(cluster_named("books"), None);
         let sentence = format!("DB instance {id} is not available");
         assert_eq!(

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-use crate::catalogue::{ParameterSpec, Program, version_for};
+use crate::offerings::{ParameterSpec, Program, version_for};
 
 /// The engines that one node offers. Id in the catalog: the node's id. Written by its agent at each start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,11 +9,11 @@ use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 
 use super::Access;
-use crate::catalogue::Program;
 use crate::model::{
     ClusterForm, KeyLock, MajorUpgrade, PasswordVerifier, Restore, Settings, Status, StorageState,
     Tag, Topology,
 };
+use crate::offerings::Program;
 
 /// A DB instance. Id in the catalog: the DB instance identifier, in lower case; for a Multi-AZ DB cluster, what `id_of_cluster` says.
 ///
@@ -242,7 +242,7 @@ impl Instance {
 
     /// Its status as users see it.
     #[must_use]
-    pub fn status_told(&self) -> &'static str {
+    pub fn reported_status(&self) -> &'static str {
         KeyLock::status(self.key_lock, self.status.as_str())
     }
 

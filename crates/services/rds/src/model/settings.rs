@@ -79,7 +79,7 @@ pub struct Settings {
 impl Settings {
     /// The engine's version as users are told it.
     #[must_use]
-    pub fn version_told(&self) -> &str {
+    pub fn reported_version(&self) -> &str {
         self.version_asked.as_ref().unwrap_or(&self.engine_version)
     }
 }

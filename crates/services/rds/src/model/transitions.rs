@@ -217,7 +217,8 @@ mod tests {
 
     #[test]
     fn a_standby_leads_after_a_promotion_and_nothing_is_known_of_the_other() {
-        let (a, b) = (node('a'), node('b'));
+        let a = node('a');
+        let b = node('b');
         let mut topology = pair();
         topology.set_state(&a, MemberState::Running, NOW);
         topology.declare_in_sync(&a, Epoch(3), (&b, 2));
@@ -249,7 +250,9 @@ mod tests {
 
     #[test]
     fn a_second_standby_leads_only_from_the_place_of_the_first() {
-        let (a, b, c) = (node('a'), node('b'), node('c'));
+        let a = node('a');
+        let b = node('b');
+        let c = node('c');
         let mut topology = pair();
         topology.place(&c, NOW);
         topology.second = Some(c.clone());
@@ -271,7 +274,8 @@ mod tests {
 
     #[test]
     fn a_standby_that_is_copied_afresh_is_being_built_and_a_primary_has_one_life() {
-        let (a, b) = (node('a'), node('b'));
+        let a = node('a');
+        let b = node('b');
         let mut topology = pair();
         topology.set_state(&b, MemberState::Running, NOW);
         topology.begin_another_life(&b, 2, NOW);
@@ -282,7 +286,8 @@ mod tests {
 
     #[test]
     fn data_of_another_major_version_has_no_followers_and_is_another_life() {
-        let (a, b) = (node('a'), node('b'));
+        let a = node('a');
+        let b = node('b');
         let mut topology = pair();
         topology.declare_in_sync(&a, Epoch(3), (&b, 2));
         topology.upgrade(NOW);
@@ -297,7 +302,8 @@ mod tests {
 
     #[test]
     fn what_was_decided_on_another_epoch_or_life_does_nothing() {
-        let (a, b) = (node('a'), node('b'));
+        let a = node('a');
+        let b = node('b');
         let unchanged = |change: &dyn Fn(&mut Topology)| {
             let mut topology = pair();
             change(&mut topology);

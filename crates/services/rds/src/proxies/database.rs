@@ -6,7 +6,7 @@ use quorate_control::{CatalogError, Stored, View};
 use super::drain::reader_id;
 use crate::clusters::model::Cluster;
 use crate::clusters::records::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
-use crate::model::{Desired, Instance, Order, id_of_cluster, name_told};
+use crate::model::{Desired, Instance, Order, id_of_cluster, reported_name};
 
 /// A proxy's target.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl Database {
         let primary = (record.order == Some(Order::Reboot)).then(|| record.resource_id.clone());
         let rebooting = readers.chain(primary).collect();
         Database {
-            name: name_told(&id).to_owned(),
+            name: reported_name(&id).to_owned(),
             is_cluster: record.cluster.is_some(),
             is_read_replica: record.source.is_some(),
             engine_version: record.settings.engine_version,

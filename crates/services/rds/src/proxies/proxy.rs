@@ -8,8 +8,8 @@ use quorate_control::{CatalogError, EndpointAddress, Record, View};
 use serde::{Deserialize, Serialize};
 
 use super::Database;
-use crate::catalogue::Program;
 use crate::model::Tag;
+use crate::offerings::Program;
 
 /// A DB proxy. Id in the catalog: its name, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -62,8 +62,9 @@ impl Envoy {
         if following.record.contact == Contact::Ended || replica.record.demotion().is_some() {
             return Ok(());
         }
-        let (mut record, mut next, mut txn) =
-            (replica.record.clone(), following.record.clone(), Txn::new());
+        let mut record = replica.record.clone();
+        let mut next = following.record.clone();
+        let mut txn = Txn::new();
         if let Some(source) = self.visit_cluster(&following, &replica).await? {
             if record.awaits_seed() {
                 txn = self.take_seed(&following, &mut record, source.seed)?;
@@ -138,7 +139,8 @@ impl Envoy {
         following: &Stored<ClusterFollowing>,
         replica: &Stored<Cluster>,
     ) -> Result<Option<ClusterSource>, EnvoyError> {
-        let (id, owner) = (&following.id, &self.owner);
+        let id = &following.id;
+        let owner = &self.owner;
         let seed = replica
             .record
             .awaits_seed()

@@ -8,9 +8,9 @@ use std::io::{Read, Write};
 use quorate_archive::{ArchiveError, ObjectName};
 use quorate_backup::Manifest;
 use quorate_base::{Arn, RegionName, UnixMillis};
+use quorate_cipher::ScratchFile;
 use quorate_control::{Record, Txn};
 use quorate_neighbours::{Neighbour, NeighbourError};
-use quorate_seal::ScratchFile;
 
 use super::envoy::{Envoy, EnvoyError};
 use super::messages::{FIND, Wanted, arn_in, for_this_region};

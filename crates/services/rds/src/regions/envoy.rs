@@ -99,7 +99,8 @@ impl Envoy {
         {
             tracing::warn!(%error, "objects that were on their way from other regions stay on the disk");
         }
-        let (envoy, mut running) = (Arc::new(self), BTreeMap::new());
+        let envoy = Arc::new(self);
+        let mut running = BTreeMap::new();
         loop {
             match voter.sessions().map_or(Ok(Vec::new()), |_| envoy.due()) {
                 Ok(due) => {
@@ -175,7 +176,8 @@ impl Envoy {
     }
 
     async fn repeat(self: Arc<Self>, job: Job) {
-        let (mut worked_at, mut is_told) = (Instant::now(), false);
+        let mut worked_at = Instant::now();
+        let mut is_told = false;
         let mut confirmed = Confirmed::new();
         let mut globals = self.catalog.view().watch(&[key_of::<GlobalCluster>("")]);
         loop {

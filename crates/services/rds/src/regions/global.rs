@@ -103,7 +103,7 @@ impl Envoy {
                         cluster
                             .record
                             .settings
-                            .version_told()
+                            .reported_version()
                             .clone_into(&mut global.engine_version);
                     }
                 }

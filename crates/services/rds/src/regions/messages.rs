@@ -81,7 +81,9 @@ pub(super) struct Upstream {
 }
 
 pub(crate) fn arn_in(region: &RegionName, account: &AccountId, resource: String) -> String {
-    let (service, region, account) = (String::from("rds"), region.clone(), account.clone());
+    let service = String::from("rds");
+    let region = region.clone();
+    let account = account.clone();
     Arn {
         service,
         region,

@@ -17,7 +17,6 @@ use super::messages::{
     ClusterSource, FIND, Found, LEAVE, News, Source, Upstream, VISIT, VISIT_CLUSTER, Visit, Wanted,
 };
 use super::{Reception, Trust, relay};
-use crate::catalogue::Program;
 use crate::clusters::model::Membership;
 use crate::clusters::model::{Cluster, ClusterFollowing, ClusterSnapshot, Volume};
 use crate::clusters::records::without_seed;
@@ -25,6 +24,7 @@ use crate::global::{GlobalCluster, member_of};
 use crate::model::{
     Desired, Follower, Instance, InstanceBackup, Snapshot, SnapshotStatus, resource_id,
 };
+use crate::offerings::Program;
 
 /// Answers other regions.
 pub fn route(node: &Reception, links: &Arc<Links>, issuer: EngineIssuer, router: &mut Router) {
@@ -60,10 +60,8 @@ async fn find(node: Reception, from: RegionName, wanted: Wanted) -> Result<Value
     let catalog = &node.catalog;
     Ok(match wanted {
         Wanted::Instance(id) => {
-            let (instances, followers) = (
-                catalog.list::<Instance>().await?,
-                catalog.view().list::<Follower>()?,
-            );
+            let instances = catalog.list::<Instance>().await?;
+            let followers = catalog.view().list::<Follower>()?;
             json!(instances.iter().find(|stored| stored.id == id).map(
                 |Stored { record, .. }| {
                     let here = instances
@@ -127,7 +125,8 @@ async fn receive(node: Reception, from: RegionName, visit: Visit) -> Result<News
     if known.is_none_or(|known| known.record != follower) {
         txn = txn.put(&id, &follower);
     }
-    let (mut snapshots, mut chains) = (catalog.view().list::<Snapshot>()?, Vec::new());
+    let mut snapshots = catalog.view().list::<Snapshot>()?;
+    let mut chains = Vec::new();
     snapshots.retain(|stored| {
         stored.record.instance_resource_id == follower.source
             && stored.record.replica == follower.replica

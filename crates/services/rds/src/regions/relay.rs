@@ -30,7 +30,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::Trust;
 use super::messages::Upstream;
-use crate::catalogue::Program;
+use crate::offerings::Program;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 const BUFFER_BYTES: usize = 64 << 10;

@@ -5,10 +5,10 @@ use quorate_control::{CatalogError, Stored, Txn};
 use super::copies::arriving;
 use super::envoy::{Envoy, EnvoyError};
 use super::messages::{News, Source, Visit, arn_in};
-use crate::catalogue::is_major_upgrade;
 use crate::model::{
     Contact, Desired, Follower, Following, Instance, Order, Snapshot, SnapshotStatus, Status,
 };
+use crate::offerings::is_major_upgrade;
 
 const DELETED: &str = "its source was deleted";
 
@@ -94,7 +94,8 @@ impl Envoy {
             Contact::Lost(_) => self.event(&replica.id, "Replication for the Read Replica resumed"),
             _ => Txn::new(),
         };
-        let (region, account) = (&following.record.region, &self.owner.account);
+        let region = &following.record.region;
+        let account = &self.owner.account;
         if let (Some(seed), Some((id, taken))) = (
             seed.filter(|seed| seed.record.object.is_none()),
             source.snapshots.pop(),

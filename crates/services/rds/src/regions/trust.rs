@@ -41,7 +41,8 @@ impl Trust {
 
     /// The facts of a DB instance or an Aurora cluster.
     pub(crate) fn of(view: &View, resource_id: &str) -> Result<Trust, CatalogError> {
-        let (mut name, mut replicas) = (None, BTreeSet::new());
+        let mut name = None;
+        let mut replicas = BTreeSet::new();
         view.visit(|id, _, instance: &Instance| {
             if instance.resource_id == resource_id {
                 name = Some(id.to_owned());

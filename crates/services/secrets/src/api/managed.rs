@@ -19,7 +19,7 @@ use crate::schedule::Schedule;
 const PENDING: &str = "AWSPENDING";
 /// For so long after a rotation, readers wait for the new password rather than get one that is about to stop working.
 const ROTATION_WAIT_MS: u64 = 5_000;
-const LOOK_PAUSE: Duration = Duration::from_millis(20);
+const POLL_PAUSE: Duration = Duration::from_millis(20);
 
 impl Request<'_> {
     pub(super) async fn answer_managed(&self, operation: Op) -> Reply {
@@ -82,10 +82,8 @@ impl Request<'_> {
     }
 
     async fn value(&self) -> Result<Value, Refusal> {
-        let (stage, version) = (
-            self.input.version_stage.text(),
-            self.input.version_id.text(),
-        );
+        let stage = self.input.version_stage.text();
+        let version = self.input.version_id.text();
         let waits = version.is_none() && stage != Some(PENDING);
         let (Stored { id, record, .. }, is_pending) = loop {
             let (secret, is_pending) = self.staged().await?;
@@ -94,7 +92,7 @@ impl Request<'_> {
             if !(waits && is_pending && age_ms < ROTATION_WAIT_MS) {
                 break (secret, is_pending);
             }
-            tokio::time::sleep(LOOK_PAUSE).await;
+            tokio::time::sleep(POLL_PAUSE).await;
         };
         require_usable(self.catalog.view(), record.key.as_deref())
             .map_err(refusal::of_decryption)?;

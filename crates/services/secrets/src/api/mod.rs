@@ -4,8 +4,8 @@ mod list;
 mod managed;
 mod model;
 mod own;
+mod permissions;
 mod refusal;
-mod rights;
 mod service;
 
 pub(crate) use own::OwnSecret;

@@ -85,10 +85,8 @@ impl OwnSecret {
 impl Request<'_> {
     /// The secret that the request names, if it is a user's.
     pub(super) fn own(&self) -> Result<Option<Stored<OwnSecret>>, Refusal> {
-        let (asked, view) = (
-            self.input.secret_id.text().unwrap_or_default(),
-            self.catalog.view(),
-        );
+        let asked = self.input.secret_id.text().unwrap_or_default();
+        let view = self.catalog.view();
         let Some(rest) = asked.strip_prefix(&self.arn("")) else {
             return Ok(view.read(asked)?);
         };
@@ -104,7 +102,8 @@ impl Request<'_> {
         operation: Op,
         stored: &Stored<OwnSecret>,
     ) -> Result<Value, Refusal> {
-        let (name, mut secret) = (&stored.id, stored.record.clone());
+        let name = &stored.id;
+        let mut secret = stored.record.clone();
         let answer = match operation {
             Op::GetSecretValue => return Ok(self.signed(name, &secret, self.own_value(&secret)?)),
             Op::DescribeSecret => return Ok(self.own_entry(stored, "VersionIdsToStages")),
@@ -277,10 +276,8 @@ impl Request<'_> {
 
     fn change_stage(&self, secret: &mut OwnSecret) -> Result<Value, Refusal> {
         secret.require_live()?;
-        let (stage, to) = (
-            self.input.version_stage.text().unwrap_or_default(),
-            self.input.move_to_version_id.text(),
-        );
+        let stage = self.input.version_stage.text().unwrap_or_default();
+        let to = self.input.move_to_version_id.text();
         let holder = secret.stages.get(stage).map(String::as_str);
         require(
             holder == self.input.remove_from_version_id.text() || holder == to,
@@ -301,10 +298,8 @@ impl Request<'_> {
         secret.require_live()?;
         require_usable(self.catalog.view(), secret.bound_key.as_deref())
             .map_err(refusal::of_decryption)?;
-        let (stage, asked) = (
-            self.input.version_stage.text(),
-            self.input.version_id.text(),
-        );
+        let stage = self.input.version_stage.text();
+        let asked = self.input.version_id.text();
         let staged = secret
             .stages
             .get(stage.unwrap_or(CURRENT))

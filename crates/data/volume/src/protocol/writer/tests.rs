@@ -4,7 +4,7 @@ use super::super::history::Cut;
 use super::*;
 
 fn writer(groups: u32) -> Writer {
-    let history = History::default().with(Cut {
+    let history = CutHistory::default().with(Cut {
         epoch: VolumeEpoch(1),
         at: Lsn(0),
         start: Lsn(1),
@@ -36,7 +36,7 @@ fn write_waits_for_the_fourth_copy() {
 
 #[test]
 fn a_writer_that_has_written_nothing_waits_for_nothing() {
-    let history = History::default().with(Cut {
+    let history = CutHistory::default().with(Cut {
         epoch: VolumeEpoch(2),
         at: Lsn(7),
         start: Lsn(2_000_000),
@@ -115,13 +115,13 @@ fn what_stands_above_vdl_is_limited_and_a_consistency_point_always_fits() {
     assert_eq!(last, Lsn(LSN_ALLOCATION_LIMIT - 1));
     all_reach(&mut writer, 0, 0..4, last.0);
     assert_eq!((writer.vcl(), writer.vdl()), (last, Lsn(0)));
-    assert_eq!(writer.room(), 0);
+    assert_eq!(writer.space(), 0);
     let refused = writer.allocate(PageId(0), false);
     assert_eq!(refused, Err(NoLsn::TooFarAhead));
     writer.allocate(PageId(0), true).unwrap();
     assert!(writer.allocate(PageId(0), true).is_err());
     all_reach(&mut writer, 0, 0..4, last.0 + 1);
-    assert_eq!(writer.room(), LSN_ALLOCATION_LIMIT as usize - 1);
+    assert_eq!(writer.space(), LSN_ALLOCATION_LIMIT as usize - 1);
 }
 
 #[test]

@@ -8,7 +8,8 @@ use fjall::OwnedWriteBatch;
 use super::files::{Page, PageFiles};
 use super::index::PageStore;
 use super::rows::{
-    FILE_USAGE, Stored, VersionKey, numbered_key, seal_address, seal_value, version_key,
+    FILE_USAGE, Stored, VersionKey, checksummed_address, checksummed_value, numbered_key,
+    version_key,
 };
 use crate::protocol::{Compressed, Lsn, PageId};
 use crate::store::error::StoreError;
@@ -46,7 +47,8 @@ impl PageStore {
 
     pub(super) fn commit_to(&self, files: &mut PageFiles, batch: Batch) -> Result<(), StoreError> {
         let Batch { mut rows, versions } = batch;
-        let (mut pages, mut replaced) = (Vec::new(), Vec::new());
+        let mut pages = Vec::new();
+        let mut replaced = Vec::new();
         for (key, page) in versions {
             // Looked up here, under the lock: the page may have moved since the caller saw it.
             if let Some(Stored::At(old)) = self.version(key)?.map(|version| version.stored) {
@@ -55,7 +57,7 @@ impl PageStore {
             match page {
                 None => rows.remove(&self.rows, key),
                 Some(page) if page.plain_bytes == 0 => {
-                    rows.insert(&self.rows, key, seal_value(&key, &[]))
+                    rows.insert(&self.rows, key, checksummed_value(&key, &[]))
                 }
                 Some(page) => pages.push((key, page)),
             }
@@ -74,7 +76,7 @@ impl PageStore {
             .map(|file| (file, live_of(file)))
             .collect();
         for ((key, _), address) in pages.iter().zip(added) {
-            rows.insert(&self.rows, *key, seal_address(key, address));
+            rows.insert(&self.rows, *key, checksummed_address(key, address));
             live.entry(address.file).or_default().add(address);
         }
         for address in replaced {
@@ -86,7 +88,7 @@ impl PageStore {
                 rows.remove(&self.rows, key);
             } else {
                 let content = postcard::to_stdvec(live).expect("a row of numbers encodes");
-                rows.insert(&self.rows, &key, seal_value(&key, &content));
+                rows.insert(&self.rows, &key, checksummed_value(&key, &content));
             }
         }
         let applying = self

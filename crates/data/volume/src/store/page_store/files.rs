@@ -17,7 +17,7 @@ use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use quorate_seal::{Cipher, SEAL_BYTES};
+use quorate_cipher::{Cipher, TRAILER_BYTES};
 
 use super::rows::{Address, VersionKey};
 use crate::protocol::Compressed;
@@ -36,12 +36,12 @@ pub(super) struct Page {
 impl Page {
     /// Appends the page, sealed, and returns the checksum for its row.
     fn put(&self, out: &mut Vec<u8>, key: &VersionKey, cipher: &Cipher) -> u64 {
-        if let Some(old) = self.moved_from.filter(|old| old.is_sealed) {
+        if let Some(old) = self.moved_from.filter(|old| old.is_encrypted) {
             out.put_slice(&self.bytes);
             return old.checksum;
         }
         let from = out.len();
-        cipher.seal_onto(out, key, |out| out.put_slice(&self.bytes));
+        cipher.encrypt_onto(out, key, |out| out.put_slice(&self.bytes));
         let damaged = self
             .moved_from
             .filter(|old| old.checksum != xxh3_64(&self.bytes));
@@ -49,8 +49,8 @@ impl Page {
     }
 
     fn stored_bytes(&self) -> usize {
-        let is_sealed = self.moved_from.is_some_and(|old| old.is_sealed);
-        self.bytes.len() + if is_sealed { 0 } else { SEAL_BYTES }
+        let is_encrypted = self.moved_from.is_some_and(|old| old.is_encrypted);
+        self.bytes.len() + if is_encrypted { 0 } else { TRAILER_BYTES }
     }
 }
 
@@ -97,7 +97,7 @@ pub(super) struct FileUsage {
     /// Damage hides some of its live entries, so it stays until their rows are replaced.
     pub(super) is_stuck: bool,
     /// Whether the migration has found it to be sealed.
-    is_known_sealed: bool,
+    is_known_encrypted: bool,
 }
 
 /// The folder of page files. It keeps none open for reading: a node may have many thousands.
@@ -127,8 +127,8 @@ impl PageFolder {
         let file = File::open(self.path(address.file));
         match file.and_then(|file| file.read_exact_at(&mut bytes, address.offset)) {
             Ok(()) if xxh3_64(&bytes) == address.checksum => {
-                let bytes = if address.is_sealed {
-                    self.cipher.open(key, &bytes).ok()
+                let bytes = if address.is_encrypted {
+                    self.cipher.decrypt(key, &bytes).ok()
                 } else {
                     Some(bytes)
                 };
@@ -207,10 +207,10 @@ impl PageFiles {
     }
 
     /// A file of an older version, of those that are stuck or of the others.
-    pub(super) fn unsealed(&mut self, is_stuck: bool) -> io::Result<Option<u32>> {
+    pub(super) fn unencrypted(&mut self, is_stuck: bool) -> io::Result<Option<u32>> {
         let newest = self.newest();
         for (number, usage) in &mut self.usage {
-            if usage.is_known_sealed
+            if usage.is_known_encrypted
                 || usage.is_stuck != is_stuck
                 || usage.file_bytes == 0
                 || Some(*number) == newest
@@ -222,7 +222,7 @@ impl PageFiles {
             if header[..read] != *HEADER {
                 return Ok(Some(*number));
             }
-            usage.is_known_sealed = true;
+            usage.is_known_encrypted = true;
         }
         Ok(None)
     }
@@ -254,7 +254,7 @@ impl PageFiles {
                 stored_bytes: page.stored_bytes(),
                 plain_bytes: page.plain_bytes,
                 checksum: page.put(&mut out, key, &self.folder.cipher),
-                is_sealed: true,
+                is_encrypted: true,
             });
         }
         file.write_all_at(&out, usage.file_bytes)?;

@@ -14,8 +14,8 @@ use super::batch::Batch;
 use super::files::{Live, PageFiles, PageFolder};
 use super::rows::{
     FILE_USAGE, LAYER, LAYERS, META, MIGRATED, SUPERSEDED, Stored, VERSION, Version, VersionKey,
-    number_at, number_of, numbered_key, open_value, read_version, seal_value, superseded_key,
-    version_key,
+    checksummed_value, number_at, number_of, numbered_key, open_value, read_version,
+    superseded_key, version_key,
 };
 use crate::protocol::{Lsn, PageId, SegmentId};
 use crate::store::error::StoreError;
@@ -174,7 +174,7 @@ impl PageStore {
     pub(in crate::store) fn put_meta(&self, batch: &mut Batch, number: u32, meta: &Meta) {
         let key = numbered_key(META, number);
         let content = postcard::to_stdvec(meta).expect("a row of numbers and names encodes");
-        let value = seal_value(&key, &content);
+        let value = checksummed_value(&key, &content);
         batch.rows.insert(&self.rows, key, value);
     }
 
@@ -232,7 +232,7 @@ impl PageStore {
         len: u64,
     ) {
         let key = superseded_key(number, by, page, version);
-        let value = seal_value(&key, &len.to_le_bytes());
+        let value = checksummed_value(&key, &len.to_le_bytes());
         batch.rows.insert(&self.rows, key, value);
     }
 
@@ -260,7 +260,8 @@ impl PageStore {
                 break;
             }
             let by = Lsn(number_at(&key, 5));
-            let (page, version) = (PageId(number_at(&key, 13)), Lsn(number_at(&key, 21)));
+            let page = PageId(number_at(&key, 13));
+            let version = Lsn(number_at(&key, 21));
             // One that supersedes itself hides what is left of the page.
             let is_seen = match by == version {
                 true => self.is_hiding(number, page, version, &seen)?,
@@ -315,12 +316,12 @@ impl PageStore {
         let content = postcard::to_stdvec(layers).expect("a row of numbers encodes");
         batch
             .rows
-            .insert(&self.rows, key.clone(), seal_value(&key, &content));
+            .insert(&self.rows, key.clone(), checksummed_value(&key, &content));
         for layer in layers.all() {
             let key = numbered_key(LAYER, layer);
             batch
                 .rows
-                .insert(&self.rows, key.clone(), seal_value(&key, &[]));
+                .insert(&self.rows, key.clone(), checksummed_value(&key, &[]));
         }
     }
 

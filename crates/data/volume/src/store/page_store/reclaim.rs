@@ -7,7 +7,9 @@ use std::sync::PoisonError;
 
 use super::files::{FileUsage, Page, PageFiles};
 use super::index::PageStore;
-use super::rows::{MIGRATED, SUPERSEDED, Stored, VERSION, VersionKey, read_version, seal_value};
+use super::rows::{
+    MIGRATED, SUPERSEDED, Stored, VERSION, VersionKey, checksummed_value, read_version,
+};
 use crate::protocol::Compressed;
 use crate::store::error::StoreError;
 
@@ -39,13 +41,13 @@ impl PageStore {
     }
 
     /// Moves some unsealed pages into sealed files. False if none is left that can move.
-    pub(in crate::store) fn seal_step(&self) -> Result<bool, StoreError> {
+    pub(in crate::store) fn encrypt_step(&self) -> Result<bool, StoreError> {
         let mut migrated_to = self
             .migrated_to
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        let unsealed = self.files().unsealed(false)?;
-        match (unsealed, *migrated_to) {
+        let unencrypted = self.files().unencrypted(false)?;
+        match (unencrypted, *migrated_to) {
             (Some(file), _) => self.empty_file(file, &mut || ())?,
             (None, Some(after)) => *migrated_to = self.migrate(after)?,
             (None, None) => return Ok(false),
@@ -55,7 +57,7 @@ impl PageStore {
 
     /// Follows the last step: the database's own files may still hold pages of format 1.
     pub(in crate::store) fn erase_old_pages(&self) -> Result<(), StoreError> {
-        if self.files().unsealed(true)?.is_some() {
+        if self.files().unencrypted(true)?.is_some() {
             return Err(StoreError::Refused(
                 "a damaged page file cannot be rewritten",
             ));
@@ -69,7 +71,7 @@ impl PageStore {
     }
 
     /// Refuses work that can wait, if the disk has no room for it.
-    pub(in crate::store) fn check_room(&self, bytes: u64) -> Result<(), StoreError> {
+    pub(in crate::store) fn check_space(&self, bytes: u64) -> Result<(), StoreError> {
         if quorate_journal::free_bytes(&self.folder.path)? < bytes {
             return Err(StoreError::Refused("the disk is too full"));
         }
@@ -97,7 +99,8 @@ impl PageStore {
     fn move_live_pages(&self, file: u32, rest: &mut dyn FnMut()) -> Result<(), StoreError> {
         for entries in self.folder.entries(file)?.chunks(MOVED_ROWS_MAX) {
             rest();
-            let (mut files, mut batch) = (self.files(), self.batch());
+            let mut files = self.files();
+            let mut batch = self.batch();
             for (key, offset, bytes) in entries {
                 if let Some(Stored::At(at)) = self.version(*key)?.map(|version| version.stored)
                     && (at.file, at.offset, at.stored_bytes) == (file, *offset, bytes.len())
@@ -117,7 +120,8 @@ impl PageStore {
 
     /// Moves the pages of some rows after this one into files. Returns the last of these rows; none at the end.
     fn migrate(&self, after: VersionKey) -> Result<Option<VersionKey>, StoreError> {
-        let (mut files, mut batch) = (self.files(), self.batch());
+        let mut files = self.files();
+        let mut batch = self.batch();
         let from = Bound::Excluded(after.to_vec().max(vec![VERSION]));
         let mut last = None;
         for row in self
@@ -137,7 +141,8 @@ impl PageStore {
         drop(files);
         if last.is_none() {
             self.drop_old_values()?;
-            self.rows.insert([MIGRATED], seal_value(&[MIGRATED], &[]))?;
+            self.rows
+                .insert([MIGRATED], checksummed_value(&[MIGRATED], &[]))?;
         }
         Ok(last)
     }
@@ -200,7 +205,8 @@ mod tests {
             let rows = db.keyspace("pages", separated).unwrap();
             for page in 0..PAGES {
                 let key = version_key(1, PageId(page), Lsn(7));
-                rows.insert(key, seal_value(&key, &content(page))).unwrap();
+                rows.insert(key, checksummed_value(&key, &content(page)))
+                    .unwrap();
             }
             rows.rotate_memtable_and_wait().unwrap();
             db.sync().unwrap();

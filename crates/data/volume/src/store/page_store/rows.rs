@@ -30,7 +30,7 @@ pub(super) const LAYER: u8 = 4;
 pub(super) const FILE_USAGE: u8 = 5;
 pub(super) const MIGRATED: u8 = 6;
 const INLINE_FORMAT: u8 = 1;
-const SEALED_FORMAT: u8 = 3;
+const ENCRYPTED_FORMAT: u8 = 3;
 const HEADER_BYTES: usize = 9;
 
 pub(super) type VersionKey = [u8; 21];
@@ -46,7 +46,7 @@ pub(super) struct Address {
     pub(super) checksum: u64,
     /// The row's format tells this.
     #[serde(skip)]
-    pub(super) is_sealed: bool,
+    pub(super) is_encrypted: bool,
 }
 
 /// The content of a version's row.
@@ -92,7 +92,7 @@ impl Version {
             }
             Some(bytes) => postcard::from_bytes(bytes).map_or(Stored::Damaged, |address| {
                 Stored::At(Address {
-                    is_sealed: value[0] == SEALED_FORMAT,
+                    is_encrypted: value[0] == ENCRYPTED_FORMAT,
                     ..address
                 })
             }),
@@ -155,13 +155,13 @@ fn checksum(key: &[u8], content: &[u8]) -> [u8; 8] {
     hash.digest().to_le_bytes()
 }
 
-pub(super) fn seal_value(key: &[u8], content: &[u8]) -> Vec<u8> {
+pub(super) fn checksummed_value(key: &[u8], content: &[u8]) -> Vec<u8> {
     [&[INLINE_FORMAT][..], &checksum(key, content), content].concat()
 }
 
-pub(super) fn seal_address(key: &[u8], address: Address) -> Vec<u8> {
+pub(super) fn checksummed_address(key: &[u8], address: Address) -> Vec<u8> {
     let content = postcard::to_stdvec(&address).expect("a row of numbers encodes");
-    [&[SEALED_FORMAT][..], &checksum(key, &content), &content].concat()
+    [&[ENCRYPTED_FORMAT][..], &checksum(key, &content), &content].concat()
 }
 
 /// The content; none when it is damaged.
@@ -173,7 +173,7 @@ pub(super) fn open_value<'a>(key: &[u8], value: &'a [u8]) -> Result<Option<&'a [
         return Ok(None);
     }
     match header[0] {
-        INLINE_FORMAT..=SEALED_FORMAT => Ok(Some(content)),
+        INLINE_FORMAT..=ENCRYPTED_FORMAT => Ok(Some(content)),
         version => Err(StoreError::Version {
             what: "a row of the page store",
             version: u32::from(version),

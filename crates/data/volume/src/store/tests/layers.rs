@@ -250,7 +250,8 @@ fn a_fork_as_of_another_record_or_into_something_is_refused() {
 
 #[test]
 fn a_page_is_found_in_listed_layers_and_in_those_too_large_to_list() {
-    let (fixture, many) = (Fixture::new(), LISTED_ROWS_MAX as u64 + 2);
+    let fixture = Fixture::new();
+    let many = LISTED_ROWS_MAX as u64 + 2;
     forked(&fixture);
     let mut last = 4;
     for (copy, count) in (2..).zip([many, 0, 300]) {

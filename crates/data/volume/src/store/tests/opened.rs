@@ -1,6 +1,6 @@
 //! Lets tests find a text in a store's files.
 
-use quorate_seal::{Cipher, SEAL_BYTES};
+use quorate_cipher::{Cipher, TRAILER_BYTES};
 
 /// A log file or a page file, with each sound record or page opened where it lies.
 pub(crate) fn opened(file: &[u8]) -> Vec<u8> {
@@ -19,7 +19,7 @@ pub(crate) fn opened(file: &[u8]) -> Vec<u8> {
     let mut plain = file.to_vec();
     for at in (0..file.len()).filter(|at| file[*at] != 0) {
         if let Some(message) = record(at).or_else(|| page(at)) {
-            plain[at + SEAL_BYTES..][..message.len()].copy_from_slice(&message);
+            plain[at + TRAILER_BYTES..][..message.len()].copy_from_slice(&message);
         }
     }
     plain

@@ -45,7 +45,7 @@ fn pages_are_read_at_each_lsn_that_is_kept() {
 }
 
 #[test]
-fn discarded_pages_give_their_room_back() {
+fn discarded_pages_give_their_space_back() {
     let fixture = Fixture::new();
     fixture.append(vec![
         create(0),
@@ -72,7 +72,7 @@ fn discarded_pages_give_their_room_back() {
 }
 
 #[test]
-fn far_pages_take_no_room_between_them() {
+fn far_pages_take_no_space_between_them() {
     let mut fixture = Fixture::new();
     let far = (1 << 44) - 1;
     fixture.append(vec![

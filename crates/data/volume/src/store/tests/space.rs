@@ -35,7 +35,8 @@ fn files_stay_near_the_size_of_their_pages_and_go_with_them() {
         segment: segment(0),
         page_bytes: BYTES as u32,
     }]);
-    let (mut newest, mut lsn) = (vec![0; PAGES as usize], 0);
+    let mut newest = vec![0; PAGES as usize];
+    let mut lsn = 0;
     for step in [1, 3, 4, 5] {
         for pages in (0..PAGES).step_by(step).collect::<Vec<_>>().chunks(50) {
             let write = |page: &u64| {

@@ -17,7 +17,7 @@ use quorate_volume::redo::RedoSource;
 use quorate_volume::store::Options;
 use quorate_volume::{
     Birth, Fork, GroupLayout, Layout, OpenError, OpenOptions, PagesError, Place, SegmentHost,
-    SegmentStatus, View, Volume,
+    SegmentStatus, Volume, VolumeView,
 };
 use tokio::runtime::Runtime;
 
@@ -167,7 +167,8 @@ impl Region {
     }
 
     async fn run(&mut self, id: &NodeId) {
-        let (layout, options) = (self.layout.clone(), self.options.clone());
+        let layout = self.layout.clone();
+        let options = self.options.clone();
         let node = self.nodes.get_mut(id).unwrap();
         let caller = Arc::new(Caller::new(&node.identity).unwrap());
         let folder = node.folder.path().to_path_buf();
@@ -180,7 +181,8 @@ impl Region {
         host.route(&mut router);
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         let runtime = runtime.worker_threads(1).enable_all().build().unwrap();
-        let (identity, address) = (node.identity.clone(), node.address);
+        let identity = node.identity.clone();
+        let address = node.address;
         let binding = async move { RpcServer::bind(address, &identity).await.unwrap() };
         let server = runtime.spawn(binding).await.unwrap();
         runtime.spawn(server.serve(router));
@@ -251,7 +253,7 @@ impl Region {
     /// those that were made before (`made`) serve; with `or_empty` they may begin with nothing.
     pub(crate) async fn fork(
         &self,
-        (view, id_of_view): (&View, u64),
+        (view, id_of_view): (&VolumeView, u64),
         of: &Layout,
         made: &mut BTreeSet<SegmentId>,
         or_empty: bool,
@@ -316,25 +318,28 @@ impl Region {
     }
 
     /// A view with all that was acknowledged.
-    pub(crate) async fn view_of(&self, layout: &Layout, id: u64) -> Result<View, PagesError> {
-        let (caller, layout) = (self.caller.clone(), layout.clone());
-        View::open_acknowledged(caller, layout, self.id('b'), id, DEADLINE).await
+    pub(crate) async fn view_of(&self, layout: &Layout, id: u64) -> Result<VolumeView, PagesError> {
+        let caller = self.caller.clone();
+        let layout = layout.clone();
+        VolumeView::open_acknowledged(caller, layout, self.id('b'), id, DEADLINE).await
     }
 
     /// A reader of the volume's log.
     pub(crate) fn redo(&self, id: u64) -> RedoSource {
-        let (caller, layout) = (self.caller.clone(), self.layout.clone());
+        let caller = self.caller.clone();
+        let layout = self.layout.clone();
         RedoSource::new(caller, layout, self.id('b'), id)
     }
 
     /// A view of what segments have, whoever told them that it is complete.
-    pub(crate) async fn surviving(&self, id: u64) -> Result<View, PagesError> {
-        let (caller, layout) = (self.caller.clone(), self.layout.clone());
-        View::open_surviving(caller, layout, self.id('b'), id, Duration::from_secs(2)).await
+    pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeView, PagesError> {
+        let caller = self.caller.clone();
+        let layout = self.layout.clone();
+        VolumeView::open_surviving(caller, layout, self.id('b'), id, Duration::from_secs(2)).await
     }
 
-    pub(crate) async fn view(&self, id: u64) -> Result<View, PagesError> {
-        View::open(self.caller.clone(), self.layout.clone(), self.id('b'), id).await
+    pub(crate) async fn view(&self, id: u64) -> Result<VolumeView, PagesError> {
+        VolumeView::open(self.caller.clone(), self.layout.clone(), self.id('b'), id).await
     }
 
     pub(crate) fn statuses(&self, zone: char) -> Vec<SegmentStatus> {

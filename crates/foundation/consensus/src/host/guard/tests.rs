@@ -3,8 +3,8 @@
 use super::*;
 use proptest::prelude::*;
 
-fn at(ms: u64) -> Moment {
-    Moment::default() + Duration::from_millis(ms)
+fn at(ms: u64) -> BootTime {
+    BootTime::default() + Duration::from_millis(ms)
 }
 
 fn vote(term: u64, voter: u64) -> Vote {
@@ -14,7 +14,8 @@ fn vote(term: u64, voter: u64) -> Vote {
 #[test]
 fn a_promise_keeps_the_vote_until_it_runs_out() {
     let mut guard = Guard::default();
-    let (old, other) = (vote(1, 1), vote(2, 2));
+    let old = vote(1, 1);
+    let other = vote(2, 2);
     guard.begin_vote(&old, at(0));
     assert!(guard.promise(old.leader_id, at(1_000)));
     assert_eq!(
@@ -34,7 +35,8 @@ fn a_promise_keeps_the_vote_until_it_runs_out() {
 #[test]
 fn a_vote_that_is_being_saved_ends_promises_to_lower_ones() {
     let mut guard = Guard::default();
-    let (old, other) = (vote(1, 1), vote(2, 2));
+    let old = vote(1, 1);
+    let other = vote(2, 2);
     guard.begin_vote(&old, at(0));
     guard.begin_vote(&other, at(10));
     assert!(!guard.promise(old.leader_id, at(20)));
@@ -95,9 +97,10 @@ proptest! {
         asked in 0_u64..1_000_000, travel in 0_u64..10_000, later in 0_u64..1_000_000,
         leader_rate in 910_u64..1_090, follower_rate in 910_u64..1_090,
     ) {
-        let leader_clock = |real: u64| Moment(real * leader_rate * 1_000);
-        let follower_clock = |real: u64| Moment(5_000_000 + real * follower_rate * 1_000);
-        let (own, other) = (vote(1, 1), vote(2, 2));
+        let leader_clock = |real: u64| BootTime(real * leader_rate * 1_000);
+        let follower_clock = |real: u64| BootTime(5_000_000 + real * follower_rate * 1_000);
+        let own = vote(1, 1);
+        let other = vote(2, 2);
         let mut leader = Guard::default();
         leader.begin_vote(&own, leader_clock(0));
         let mut follower = leader.clone();

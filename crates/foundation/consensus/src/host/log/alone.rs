@@ -6,7 +6,7 @@ use std::path::Path;
 
 use openraft::EntryPayload;
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use super::codec::{Kind, decode, encode, entry_key, meta_key};
 use super::disk::{Disk, Space};

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use fjall::KeyspaceCreateOptions;
 
-use quorate_journal::sealed::{self, Database, Keyspace};
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
+use quorate_journal::encrypted::{self, Database, Keyspace};
 
 use crate::host::types::GroupId;
 
@@ -68,7 +68,7 @@ pub(crate) enum Disk {
 
 /// Changes that are written together.
 pub(crate) enum Batch {
-    Fjall(sealed::Batch),
+    Fjall(encrypted::Batch),
     Simulated(Vec<Change>),
 }
 
@@ -184,7 +184,7 @@ impl Disk {
         match self {
             Disk::Fjall { entries, .. } => {
                 let last = entries.prefix(prefix).next_back();
-                last.map(sealed::Guard::value).transpose()
+                last.map(encrypted::Guard::value).transpose()
             }
             Disk::Simulated(disk) => {
                 let mut rows = disk.range(Space::Entries, &prefix, &end_of(group));

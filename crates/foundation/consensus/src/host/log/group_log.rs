@@ -14,7 +14,7 @@ use super::codec::{DecodeError, Kind, decode, encode, entry_key, meta_key};
 use super::unsynced::Unsynced;
 use super::writer::{SharedLog, Write};
 use crate::host::blocking;
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::guard::Guard;
 use crate::host::types::{Entry, GroupId, LogId, SnapshotMeta, StorageError, Vote};
 use crate::types::VoterId;
@@ -38,8 +38,8 @@ struct State {
     unsynced: Unsynced,
     committed: Option<LogId>,
     is_busy: bool,
-    appended_at: Moment,
-    vote_settles_at: Moment,
+    appended_at: BootTime,
+    vote_settles_at: BootTime,
 }
 
 /// Why an entry cannot be read.
@@ -76,7 +76,7 @@ impl GroupLog {
             }
             None => purged,
         };
-        let now = Moment::now();
+        let now = BootTime::now();
         Ok(GroupLog {
             group,
             own,
@@ -112,7 +112,7 @@ impl GroupLog {
     }
 
     /// Whether the last vote may still be on its way through the disks. Another election would void it.
-    pub(crate) fn is_vote_settling(&self, now: Moment) -> bool {
+    pub(crate) fn is_vote_settling(&self, now: BootTime) -> bool {
         now < self.state().vote_settles_at
     }
 
@@ -225,7 +225,7 @@ impl GroupLog {
     }
 
     /// Gives up cached entries of a group that has been idle since `since`.
-    pub(crate) fn cool(&self, since: Moment) {
+    pub(crate) fn cool(&self, since: BootTime) {
         let mut state = self.state();
         if state.appended_at < since {
             state.cache.clear(self.shared.durable());
@@ -247,7 +247,8 @@ impl GroupLog {
     ) -> Result<Vec<Entry>, StorageError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
-        let (from, to) = (entry_key(self.group, start), entry_key(self.group, end));
+        let from = entry_key(self.group, start);
+        let to = entry_key(self.group, end);
         let take = |value: &[u8]| -> Result<bool, ReadError> {
             bytes += value.len();
             if bytes > bytes_max && !entries.is_empty() {
@@ -287,11 +288,11 @@ impl GroupLog {
         let next = entries.last().map_or(disk_end, |e| e.log_id.index + 1);
         if next == disk_end && disk_end < end {
             let used = entries.iter().map(size).sum();
-            let room = bytes_max.saturating_sub(used);
+            let space = bytes_max.saturating_sub(used);
             // The cache may have moved on meanwhile; a short answer is asked again.
             let state = self.state();
-            if room > 0 && state.cache.first().is_some_and(|first| first <= disk_end) {
-                entries.extend(bounded(state.cache.range(disk_end, end), room));
+            if space > 0 && state.cache.first().is_some_and(|first| first <= disk_end) {
+                entries.extend(bounded(state.cache.range(disk_end, end), space));
             }
         }
         Ok(entries)

@@ -10,7 +10,7 @@ use std::thread::JoinHandle;
 use openraft::storage::LogFlushed;
 use tokio::sync::{Notify, oneshot, watch};
 
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use super::codec::{Kind, encode, entry_key, meta_key};
 use super::disk::{Batch, Disk, LogDisk, Space};

@@ -24,7 +24,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterBackup, RunOf};
 use quorate_rds::clusters::records::{self, ArchivedFile};
 use quorate_volume::Layout;
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo::{Moment, ReadError, RedoEntry, RedoHeader, RedoSource};
+use quorate_volume::redo::{ReadError, RedoEntry, RedoHeader, RedoSource, TimeMark};
 
 use crate::agent::backup::spool::{Spool, Waiting};
 use crate::agent::host::AuroraHost;
@@ -32,7 +32,7 @@ use crate::agent::layout::layout_of;
 use crate::agent::transfer::TransferError;
 
 /// Longest time between two looks at what the log has.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Time between two renewals of what segments keep.
 const HOLD_EVERY: Duration = Duration::from_secs(2);
 /// The same while the cluster sleeps. Segments keep a hold for a minute.
@@ -81,7 +81,7 @@ pub(super) async fn archive_log(
         read?;
         archiver.store(every).await?;
         archiver.hold().await;
-        next_tick(LOOK_EVERY.min(every)).await;
+        next_tick(POLL_EVERY.min(every)).await;
         archiver.rest_while_asleep().await?;
     }
 }
@@ -144,11 +144,11 @@ impl<'a> Archiver<'a> {
 
     /// Stores a first file without records: where that cannot be done no chain is begun, and nothing held.
     async fn begin_chain(&mut self, now: UnixMillis) -> Result<(), TransferError> {
-        let begin = Moment {
+        let begin = TimeMark {
             lsn: self.read,
             at: UnixMillis::now(),
         };
-        self.spool.put(vec![RedoEntry::Moment(begin)])?;
+        self.spool.put(vec![RedoEntry::TimeMark(begin)])?;
         self.spool.end_when_older(Duration::ZERO)?;
         let first = self.spool.waiting.pop_front();
         let first = first.expect("a file that ends with a moment may end");
@@ -268,7 +268,8 @@ impl<'a> Archiver<'a> {
             }
             self.failing = None;
             self.claim(file.end);
-            let (run, until) = (self.run, self.until);
+            let run = self.run;
+            let until = self.until;
             let file = ArchivedFile { until, ..file };
             self.tell(|backup| records::log_archived(backup, run, &file))
                 .await?;
@@ -277,7 +278,8 @@ impl<'a> Archiver<'a> {
         }
         if self.spool.is_empty() && self.told.elapsed() >= every {
             self.claim(self.stored);
-            let (run, until) = (self.run, self.until);
+            let run = self.run;
+            let until = self.until;
             self.tell(|backup| records::log_idle(backup, run, until))
                 .await?;
         }
@@ -297,7 +299,8 @@ impl<'a> Archiver<'a> {
     /// Returns once something may be written again.
     async fn rest_while_asleep(&mut self) -> Result<(), TransferError> {
         let view = self.host.base.catalog.view();
-        let (mut bell, mut holds) = (view.subscribe(), tokio::time::interval(ASLEEP_HOLD_EVERY));
+        let mut bell = view.subscribe();
+        let mut holds = tokio::time::interval(ASLEEP_HOLD_EVERY);
         while let Some(cluster) =
             view.find(|cluster: &Cluster| cluster.resource_id == self.resource_id)?
             && let Some(log) = view.read(self.resource_id)?

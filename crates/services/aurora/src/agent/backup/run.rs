@@ -16,7 +16,7 @@ use crate::agent::host::AuroraHost;
 use crate::agent::transfer::TransferError;
 
 /// Longest time between two looks at the catalog.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 const ENDED: &str = "the archiver ended";
 
 /// Makes this node's attempts, for ever. Attempts that were overruled are ended.
@@ -60,7 +60,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
         }
         tokio::select! {
             _ = bell.changed() => {}
-            () = next_tick(LOOK_EVERY) => {}
+            () = next_tick(POLL_EVERY) => {}
         }
     }
 }
@@ -127,7 +127,7 @@ impl AuroraHost {
                     tracing::debug!(error = %e, "the archiver's attempt cannot be updated yet")
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 

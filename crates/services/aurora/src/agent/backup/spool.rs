@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_seal::ScratchFile;
+use quorate_cipher::ScratchFile;
 use quorate_volume::protocol::Lsn;
-use quorate_volume::redo::{Moment, RedoEntry, RedoHeader, RedoWriter};
+use quorate_volume::redo::{RedoEntry, RedoHeader, RedoWriter, TimeMark};
 use tokio::time::Instant;
 
 use crate::agent::transfer::TransferError;
@@ -26,7 +26,7 @@ pub(super) struct Waiting {
     pub(super) folder: u32,
     pub(super) number: u64,
     pub(super) after: Lsn,
-    pub(super) end: Moment,
+    pub(super) end: TimeMark,
     bytes: u64,
 }
 
@@ -88,7 +88,7 @@ impl Spool {
                     })
                 }
             };
-            if let RedoEntry::Moment(moment) = &mut entry {
+            if let RedoEntry::TimeMark(moment) = &mut entry {
                 self.last = self.last.max(moment.at);
                 moment.at = self.last;
             }
@@ -114,7 +114,8 @@ impl Spool {
         let Some(open) = self.open.take_if(is_whole) else {
             return Ok(());
         };
-        let (end, bytes) = (open.writer.end(), open.writer.bytes());
+        let end = open.writer.end();
+        let bytes = open.writer.bytes();
         let end = end.expect("it was looked at just before");
         let file = open.writer.finish()?.into_inner();
         self.waiting.push_back(Waiting {
@@ -164,7 +165,7 @@ mod tests {
     }
 
     fn moment(at: u64) -> RedoEntry {
-        RedoEntry::Moment(Moment {
+        RedoEntry::TimeMark(TimeMark {
             lsn: Lsn(10),
             at: UnixMillis(at),
         })

@@ -23,17 +23,17 @@ use quorate_mysql::{
     server_id, stand_alone,
 };
 use quorate_rds::agent::{StepError, listen_address};
-use quorate_rds::catalogue::{Program, aurora_version};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_rds::offerings::{Program, aurora_version};
 use quorate_region::EngineIssuer;
 use tokio::time::Instant;
 
 use super::{
     ClusterEngine, ClusterServer, Following, Launch, Part, ReplaceableServer, Server, limits,
 };
+use crate::agent::assignment::Assignment;
 use crate::agent::lags::Lags;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 
 /// A promotion that needs longer for the relay log goes on in the next step.
@@ -70,28 +70,36 @@ impl ClusterEngine for Mysql {
         false
     }
 
-    async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        member.make_mysql_files(look).await
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        member.make_mysql_files(assignment).await
     }
 
-    async fn prepare_snapshot(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        let server = MysqlServer::new(member.mysql(look)?, member.mysql_paths()?, limits(look));
+    async fn prepare_snapshot(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        let server = MysqlServer::new(
+            member.mysql(assignment)?,
+            member.mysql_paths()?,
+            limits(assignment),
+        );
         Ok(server.prepare_copy().await?)
     }
 
     async fn launch(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         launch: Launch,
     ) -> Result<(Server, String), StepError> {
         let host = member
             .host
             .base
-            .mysql_now(&look.cluster().settings.engine_version)
+            .mysql_now(&assignment.cluster().settings.engine_version)
             .await?;
         let version = host.install.version.to_string();
-        let server = member.launch_mysql(look, host, launch).await?;
+        let server = member.launch_mysql(assignment, host, launch).await?;
         Ok((
             Server {
                 sql: server.running.clone(),
@@ -106,11 +114,19 @@ impl ClusterEngine for Mysql {
 
 #[async_trait]
 impl ClusterServer for ClusterMysql {
-    async fn make_accounts(&self, _member: &Member, look: &Look) -> Result<(), StepError> {
-        make_accounts(look, self).await
+    async fn make_accounts(
+        &self,
+        _member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        make_accounts(assignment, self).await
     }
 
-    async fn renew_roles(&self, _member: &Member, _look: &Look) -> Result<(), StepError> {
+    async fn renew_roles(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<(), StepError> {
         Ok(())
     }
 
@@ -121,18 +137,18 @@ impl ClusterServer for ClusterMysql {
     async fn give_parameters(
         &self,
         _member: &Member,
-        _look: &Look,
+        _assignment: &Assignment,
         wanted: MemberParameters,
     ) -> Result<(), StepError> {
         let settings = with_table_names(&self.running.paths().data(), wanted.settings)?;
         Ok(self.running.set_parameters(settings).await?)
     }
 
-    async fn keep_lags(&self, member: &Member, look: &Look) -> Result<(), EngineError> {
+    async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError> {
         let mut lags = self.lags.lock().await;
-        lags.refresh(&member.host, look).await;
+        lags.refresh(&member.host, assignment).await;
         self.running
-            .tell_members(&lags.added_to(&look.members_told()))
+            .tell_members(&lags.added_to(&assignment.members_told()))
             .await
     }
 
@@ -148,7 +164,11 @@ impl ClusterServer for ClusterMysql {
         following(self).await
     }
 
-    async fn is_outgrown(&self, _member: &Member, _look: &Look) -> Result<bool, StepError> {
+    async fn is_outgrown(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<bool, StepError> {
         Ok(false)
     }
 
@@ -195,13 +215,13 @@ impl ClusterServer for ClusterMysql {
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &ClusterUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, StepError> {
         let listen = listen_address(&member.host.base, None)?;
         Ok(Arc::new(MysqlUpgradeTool {
-            tool: member.later_mysql(look, wanted, listen, place)?,
+            tool: member.later_mysql(assignment, wanted, listen, place)?,
             server: self.running.clone(),
         }))
     }
@@ -223,12 +243,13 @@ impl ReplaceableServer for ClusterMysql {
 }
 
 impl Member {
-    async fn make_mysql_files(&self, look: &Look) -> Result<(), StepError> {
-        let (host, paths) = (self.mysql(look)?, self.mysql_paths()?);
+    async fn make_mysql_files(&self, assignment: &Assignment) -> Result<(), StepError> {
+        let host = self.mysql(assignment)?;
+        let paths = self.mysql_paths()?;
         if host.install.flavour == Flavour::Mariadb {
             return Ok(install_in_place(&host, &paths, None).await?);
         }
-        let settings = look.parameters()?.settings;
+        let settings = assignment.parameters()?.settings;
         let lower_case = settings.get(LOWER_CASE).map(String::as_str);
         install_in_place(&host, &paths, lower_case).await?;
         std::fs::write(
@@ -241,7 +262,7 @@ impl Member {
 
     async fn launch_mysql(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         host: MysqlHost,
         launch: Launch,
     ) -> Result<Arc<ClusterMysql>, StepError> {
@@ -254,19 +275,20 @@ impl Member {
             parameters,
             role: match launch.part {
                 Part::Writes | Part::Replicates(_) => {
-                    self.writing(look, launch.part != Part::Writes)?
+                    self.writing(assignment, launch.part != Part::Writes)?
                 }
                 Part::Reads(_) => MysqlRole::Reader,
             },
             reads_only: false,
             aurora: Some(AuroraFacts {
-                instance: look.name().to_owned(),
-                version: aurora_version(look.cluster().settings.version_told()).to_owned(),
-                members: look.members_told(),
+                instance: assignment.name().to_owned(),
+                version: aurora_version(assignment.cluster().settings.reported_version())
+                    .to_owned(),
+                members: assignment.members_told(),
             }),
             token_desk: self.host.base.token_desk(&self.resource_id),
         };
-        let server = MysqlServer::new(host, paths, limits(look));
+        let server = MysqlServer::new(host, paths, limits(assignment));
         let running = server.launch(config, &admin_password()).await?;
         Ok(Arc::new(ClusterMysql {
             running: Arc::new(running),
@@ -279,7 +301,7 @@ impl Member {
     /// A server of a later version, on a copy that nobody reaches.
     fn later_mysql(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &ClusterUpgrade,
         listen: SocketAddr,
         place: &MemberPaths,
@@ -289,17 +311,17 @@ impl Member {
             server_id: server_id(&self.resource_id),
             parameters: with_table_names(
                 &self.paths.data(),
-                look.later_parameters(&self.host, wanted)?.settings,
+                assignment.later_parameters(&self.host, wanted)?.settings,
             )?,
-            role: self.writing(look, false)?,
+            role: self.writing(assignment, false)?,
             reads_only: false,
             aurora: None,
             token_desk: None,
         };
         let base = &self.host.base;
         let paths = MysqlPaths::new(place.root(), &base.account)?;
-        let later = MysqlServer::new(base.mysql(&wanted.major.to)?, paths, limits(look));
-        let settings = &look.cluster().settings;
+        let later = MysqlServer::new(base.mysql(&wanted.major.to)?, paths, limits(assignment));
+        let settings = &assignment.cluster().settings;
         let hash = PasswordHash::parse(settings.master_verifier.expose())?;
         let master = (settings.master_username.clone(), hash);
         let from = self.mysql_paths()?;
@@ -307,10 +329,10 @@ impl Member {
     }
 
     /// The part of a server that writes the volume.
-    fn writing(&self, look: &Look, replicates: bool) -> Result<MysqlRole, StepError> {
+    fn writing(&self, assignment: &Assignment, replicates: bool) -> Result<MysqlRole, StepError> {
         Ok(MysqlRole::Writer {
             // A page that the volume has whole is never seen in halves.
-            doublewrite: self.layout(look)?.page_bytes != Program::Mariadb.page_bytes(),
+            doublewrite: self.layout(assignment)?.page_bytes != Program::Mariadb.page_bytes(),
             // A volume has one log.
             in_order: true,
             replicates,
@@ -318,8 +340,8 @@ impl Member {
         })
     }
 
-    fn mysql(&self, look: &Look) -> Result<MysqlHost, StepError> {
-        let version = &look.cluster().settings.engine_version;
+    fn mysql(&self, assignment: &Assignment) -> Result<MysqlHost, StepError> {
+        let version = &assignment.cluster().settings.engine_version;
         self.host.base.mysql(version)
     }
 
@@ -348,8 +370,8 @@ fn with_table_names(
     Ok(parameters)
 }
 
-async fn make_accounts(look: &Look, server: &ClusterMysql) -> Result<(), StepError> {
-    let settings = &look.cluster().settings;
+async fn make_accounts(assignment: &Assignment, server: &ClusterMysql) -> Result<(), StepError> {
+    let settings = &assignment.cluster().settings;
     let want = Bootstrap {
         master_user: settings.master_username.clone(),
         master_hash: PasswordHash::parse(settings.master_verifier.expose())?,

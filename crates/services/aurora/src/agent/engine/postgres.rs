@@ -21,7 +21,7 @@ use quorate_volume::FORMAT_2;
 
 use super::functions::AURORA_FUNCTIONS;
 use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, SharingServer, limits};
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 use crate::decide::checkpoint::Backlog;
 
@@ -68,32 +68,36 @@ impl ClusterEngine for Postgres {
         true
     }
 
-    async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        let mut tools = member.postgres_tools(look)?;
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        let mut tools = member.postgres_tools(assignment)?;
         // A node of an earlier release could not bring such a database to another major version.
-        if member.layout(look)?.format >= FORMAT_2 {
+        if member.layout(assignment)?.format >= FORMAT_2 {
             tools = tools.with_segment_bytes(SEGMENT_BYTES);
         }
         Ok(tools.initdb_in_place().await?)
     }
 
-    async fn prepare_snapshot(&self, _member: &Member, _look: &Look) -> Result<(), StepError> {
+    async fn prepare_snapshot(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<(), StepError> {
         Ok(())
     }
 
     async fn launch(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         launch: Launch,
     ) -> Result<(Server, String), StepError> {
         let host = member
             .host
             .base
-            .postgres_now(&look.cluster().settings.engine_version)
+            .postgres_now(&assignment.cluster().settings.engine_version)
             .await?;
         let version = host.install.version().to_string();
-        let server = member.launch_postgres(look, host, launch).await?;
+        let server = member.launch_postgres(assignment, host, launch).await?;
         Ok((
             Server {
                 sql: server.clone(),
@@ -108,13 +112,22 @@ impl ClusterEngine for Postgres {
 
 #[async_trait]
 impl ClusterServer for RunningPostgres {
-    async fn make_accounts(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        member.make_postgres_roles(look, self).await
+    async fn make_accounts(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        member.make_postgres_roles(assignment, self).await
     }
 
-    async fn renew_roles(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        let version = member.postgres(look)?.install.version();
-        Ok(renew_roles(self, version, &look.cluster().settings.master_username).await?)
+    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        let version = member.postgres(assignment)?.install.version();
+        Ok(renew_roles(
+            self,
+            version,
+            &assignment.cluster().settings.master_username,
+        )
+        .await?)
     }
 
     async fn keep_up(&self, _master_user: &str) -> Result<(), EngineError> {
@@ -125,13 +138,19 @@ impl ClusterServer for RunningPostgres {
     async fn give_parameters(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: MemberParameters,
     ) -> Result<(), StepError> {
-        member.give_postgres_parameters(look, self, wanted).await
+        member
+            .give_postgres_parameters(assignment, self, wanted)
+            .await
     }
 
-    async fn keep_lags(&self, _member: &Member, _look: &Look) -> Result<(), EngineError> {
+    async fn keep_lags(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<(), EngineError> {
         Ok(())
     }
 
@@ -147,8 +166,12 @@ impl ClusterServer for RunningPostgres {
         following(self).await
     }
 
-    async fn is_outgrown(&self, member: &Member, look: &Look) -> Result<bool, StepError> {
-        member.is_postgres_outgrown(look, self).await
+    async fn is_outgrown(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError> {
+        member.is_postgres_outgrown(assignment, self).await
     }
 
     fn resize_cache(&self, _bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>> {
@@ -187,18 +210,16 @@ impl ClusterServer for RunningPostgres {
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &ClusterUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, StepError> {
-        let (old, new) = (
-            member.postgres(look)?,
-            member.host.base.postgres(&wanted.major.to)?,
-        );
+        let old = member.postgres(assignment)?;
+        let new = member.host.base.postgres(&wanted.major.to)?;
         let listen = listen_address(&member.host.base, None)?;
         Ok(Arc::new(PostgresUpgradeTool {
             tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone()),
-            later: member.later_postgres(look, wanted, listen, place)?,
+            later: member.later_postgres(assignment, wanted, listen, place)?,
             server: self,
         }))
     }
@@ -236,14 +257,14 @@ impl SharingServer for RunningPostgres {
 }
 
 /// Has queries keep their temporary files beside the mount. A node of an earlier release would not make the link's target.
-fn keep_temporary_files_local(member: &Member, look: &Look) -> Result<(), StepError> {
+fn keep_temporary_files_local(member: &Member, assignment: &Assignment) -> Result<(), StepError> {
     member
         .host
         .base
         .account
         .make_private_dir(&member.paths.root().join("temporary"))?;
     let link = member.paths.data().join("base/pgsql_tmp");
-    if link.is_symlink() || member.layout(look)?.format < FORMAT_2 {
+    if link.is_symlink() || member.layout(assignment)?.format < FORMAT_2 {
         return Ok(());
     }
     let failed = || EngineError::io("link the folder of temporary files");
@@ -256,34 +277,34 @@ fn keep_temporary_files_local(member: &Member, look: &Look) -> Result<(), StepEr
 impl Member {
     async fn launch_postgres(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         host: PostgresHost,
         launch: Launch,
     ) -> Result<Arc<RunningPostgres>, StepError> {
-        keep_temporary_files_local(self, look)?;
+        keep_temporary_files_local(self, assignment)?;
         let mut wanted = launch.parameters;
         if launch.part != Part::Writes {
-            let floors = self.postgres_tools(look)?.controldata().await?.floors;
+            let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
             raise_to(&mut wanted.settings, &floors);
         }
         let upstream = match launch.part {
             Part::Writes => None,
             Part::Replicates(writer) | Part::Reads(writer) => writer.map(|at| self.upstream(at)),
         };
-        let mut config = self.configuration(look, wanted, launch.listen, upstream);
+        let mut config = self.configuration(assignment, wanted, launch.listen, upstream);
         config.waits_for_upstream = launch.part != Part::Writes;
-        let server = PostgresServer::new(host, self.paths.clone(), limits(look));
+        let server = PostgresServer::new(host, self.paths.clone(), limits(assignment));
         Ok(Arc::new(server.launch(config, None).await?))
     }
 
     async fn make_postgres_roles(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningPostgres,
     ) -> Result<(), StepError> {
-        let settings = &look.cluster().settings;
+        let settings = &assignment.cluster().settings;
         let want = Bootstrap {
-            version: self.postgres(look)?.install.version(),
+            version: self.postgres(assignment)?.install.version(),
             master_user: settings.master_username.clone(),
             master_verifier: settings.master_verifier.expose().to_owned(),
             database: settings.database_name.clone(),
@@ -296,16 +317,16 @@ impl Member {
 
     async fn give_postgres_parameters(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningPostgres,
         mut wanted: MemberParameters,
     ) -> Result<(), StepError> {
         let current = server.config().await;
         if current.upstream.is_some() {
-            let floors = self.postgres_tools(look)?.controldata().await?.floors;
+            let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
             raise_to(&mut wanted.settings, &server.floors_met(&floors).await?);
         }
-        let config = self.configuration(look, wanted, current.listen, current.upstream);
+        let config = self.configuration(assignment, wanted, current.listen, current.upstream);
         Ok(server.reload_and_see(config, RELOAD_TIMEOUT).await?)
     }
 
@@ -327,22 +348,22 @@ impl Member {
     /// Whether the writer was given more of something than this reader has room for.
     async fn is_postgres_outgrown(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningPostgres,
     ) -> Result<bool, StepError> {
-        let floors = self.postgres_tools(look)?.controldata().await?.floors;
+        let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
         Ok(server.falls_short(&floors).await?)
     }
 
     /// The configuration of a server of a later version while no client reaches it.
     fn later_postgres(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &ClusterUpgrade,
         listen: SocketAddr,
         place: &MemberPaths,
     ) -> Result<PostgresConfig, StepError> {
-        let mut parameters = look.later_parameters(&self.host, wanted)?;
+        let mut parameters = assignment.later_parameters(&self.host, wanted)?;
         // The earlier version's server has the memory. Users' jobs wait until this one serves.
         parameters.settings.remove("shared_buffers");
         let jobs = (String::from("cron.launch_active_jobs"), String::from("off"));
@@ -350,13 +371,13 @@ impl Member {
         parameters.token_logins = false;
         Ok(PostgresConfig {
             tls: place.server_tls(),
-            ..self.configuration(look, parameters, listen, None)
+            ..self.configuration(assignment, parameters, listen, None)
         })
     }
 
     fn configuration(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         wanted: MemberParameters,
         listen: SocketAddr,
         upstream: Option<Upstream>,
@@ -369,12 +390,13 @@ impl Member {
         }
         // For functions that drivers call (`functions.rs`).
         let told = [
-            ("aurora.instance", look.name().to_owned()),
-            ("aurora.members", look.members_told()),
+            ("aurora.instance", assignment.name().to_owned()),
+            ("aurora.members", assignment.members_told()),
         ];
         parameters.extend(told.map(|(name, value)| (name.to_owned(), value)));
-        let settings = &look.cluster().settings;
-        let (version, master) = (&settings.engine_version, &settings.master_username);
+        let settings = &assignment.cluster().settings;
+        let version = &settings.engine_version;
+        let master = &settings.master_username;
         let asked = || {
             self.host
                 .base
@@ -383,7 +405,7 @@ impl Member {
         let token_logins = wanted.token_logins.then(asked).unwrap_or_default();
         PostgresConfig {
             listen,
-            cluster_name: look.cluster().resource_id.to_lowercase(),
+            cluster_name: assignment.cluster().resource_id.to_lowercase(),
             parameters,
             tls: self.paths.server_tls(),
             force_ssl: wanted.force_ssl,
@@ -413,14 +435,17 @@ impl Member {
         }
     }
 
-    fn postgres(&self, look: &Look) -> Result<PostgresHost, StepError> {
+    fn postgres(&self, assignment: &Assignment) -> Result<PostgresHost, StepError> {
         self.host
             .base
-            .postgres(&look.cluster().settings.engine_version)
+            .postgres(&assignment.cluster().settings.engine_version)
     }
 
-    fn postgres_tools(&self, look: &Look) -> Result<PostgresTools, StepError> {
-        Ok(PostgresTools::new(self.postgres(look)?, self.paths.clone()))
+    fn postgres_tools(&self, assignment: &Assignment) -> Result<PostgresTools, StepError> {
+        Ok(PostgresTools::new(
+            self.postgres(assignment)?,
+            self.paths.clone(),
+        ))
     }
 }
 

@@ -11,14 +11,14 @@ use quorate_engines::{
 };
 use quorate_postgres::Upstream;
 use quorate_rds::agent::{StepError, TakenVersion};
-use quorate_rds::catalogue::Program;
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
+use quorate_rds::offerings::Program;
 
 use super::mysql::Mysql;
 use super::postgres::Postgres;
+use crate::agent::assignment::Assignment;
 use crate::agent::checkpoints::Checkpoints;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::slot::Slot;
 use crate::decide::checkpoint::Backlog;
@@ -92,16 +92,20 @@ pub(in crate::agent) trait ClusterEngine: Sync {
     fn shares_files(&self) -> bool;
 
     /// Makes an empty database over the mount.
-    async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Makes a database of the files of a snapshot that was stored unprepared.
-    async fn prepare_snapshot(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn prepare_snapshot(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError>;
 
     /// Starts a server over the mount; it may still recover. Returns it with its program's version.
     async fn launch(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         launch: Launch,
     ) -> Result<(Server, String), StepError>;
 }
@@ -110,10 +114,14 @@ pub(in crate::agent) trait ClusterEngine: Sync {
 #[async_trait]
 pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Makes a new cluster's accounts and its first database. Can be run again.
-    async fn make_accounts(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn make_accounts(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError>;
 
     /// Adapts the roles to the major version that the data was brought to.
-    async fn renew_roles(&self, member: &Member, look: &Look) -> Result<(), StepError>;
+    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Brings the accounts and functions that an earlier version of Quorate made up to date.
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError>;
@@ -122,12 +130,12 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     async fn give_parameters(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: MemberParameters,
     ) -> Result<(), StepError>;
 
     /// Tells it how far the readers are behind, unless it knows.
-    async fn keep_lags(&self, member: &Member, look: &Look) -> Result<(), EngineError>;
+    async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError>;
 
     /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
     async fn end_blockers(&self) -> Result<(), EngineError>;
@@ -139,7 +147,11 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     async fn following(&self) -> Result<Following, EngineError>;
 
     /// Whether it cannot go on, as its writer has a higher limit than it has. Started again, it has as much.
-    async fn is_outgrown(&self, member: &Member, look: &Look) -> Result<bool, StepError>;
+    async fn is_outgrown(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError>;
 
     /// The work of resizing its cache; none if the engine cannot do that while it runs.
     fn resize_cache(&self, bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>>;
@@ -169,7 +181,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &ClusterUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, StepError>;
@@ -233,7 +245,7 @@ impl Server {
     }
 }
 
-impl Look {
+impl Assignment {
     /// The cluster's engine.
     pub(in crate::agent) fn engine(&self) -> &'static dyn ClusterEngine {
         match Program::of_version(&self.cluster().settings.engine_version) {
@@ -247,26 +259,26 @@ impl Member {
     /// Starts a server over the mount. It may still recover.
     pub(in crate::agent) async fn launch(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         listen: SocketAddr,
         part: Part,
         slot: Slot,
     ) -> Result<Engine, StepError> {
-        let digest = look.parameters()?.digest;
-        let parameters = look.parameters_without(&self.withheld.names(&digest))?;
+        let digest = assignment.parameters()?.digest;
+        let parameters = assignment.parameters_without(&self.withheld.names(&digest))?;
         let launch = Launch {
             listen,
             parameters,
             part,
             slot,
         };
-        let recorded = &look.cluster().settings.engine_version;
-        let (server, runs) = look.engine().launch(self, look, launch).await?;
+        let recorded = &assignment.cluster().settings.engine_version;
+        let (server, runs) = assignment.engine().launch(self, assignment, launch).await?;
         Ok(Engine {
             server,
             part,
             digest,
-            members: look.members_told(),
+            members: assignment.members_told(),
             is_demoted: false,
             checkpoints: Checkpoints::default(),
             version: TakenVersion::new(recorded, &runs),
@@ -274,10 +286,13 @@ impl Member {
     }
 }
 
-pub(super) fn limits(look: &Look) -> Limits {
-    let class = look.cluster().class_of(look.member());
+pub(super) fn limits(assignment: &Assignment) -> Limits {
+    let class = assignment.cluster().class_of(assignment.member());
     // A serverless member's memory is bounded by its capacity, which slows it down and never kills.
-    let is_provisioned = look.cluster().scaling_of(look.member()).is_none();
+    let is_provisioned = assignment
+        .cluster()
+        .scaling_of(assignment.member())
+        .is_none();
     Limits {
         cpu: class.as_ref().map(|class| f64::from(class.vcpus)),
         memory_bytes: class

@@ -4,8 +4,8 @@
 //! restore: an older state than the one that was asked for never passes for it.
 
 use quorate_base::UnixMillis;
+use quorate_cipher::ScratchFile;
 use quorate_rds::clusters::model::{LogRun, RestoreSource};
-use quorate_seal::ScratchFile;
 use quorate_volume::protocol::{Lsn, VolumeId};
 use quorate_volume::redo::{RedoEntry, RedoReader};
 
@@ -111,7 +111,7 @@ impl Applying {
         file: &ScratchFile,
         number: u64,
     ) -> Result<(T, Applying), TransferError> {
-        let wanted = self.look(file, number)?;
+        let wanted = self.inspect(file, number)?;
         let mut log = RedoReader::new(file.reader())?;
         while let Some(entry) = log.next_entry()? {
             let RedoEntry::Record(record) = entry else {
@@ -126,7 +126,7 @@ impl Applying {
     }
 
     /// Reads a file to its end, and says up to where it is wanted.
-    fn look(&mut self, file: &ScratchFile, number: u64) -> Result<Option<Lsn>, TransferError> {
+    fn inspect(&mut self, file: &ScratchFile, number: u64) -> Result<Option<Lsn>, TransferError> {
         let mut log = RedoReader::new(file.reader())?;
         let header = log.header();
         let wrong = |what: &str| {
@@ -145,7 +145,7 @@ impl Applying {
         }
         let mut wanted = None;
         while let Some(entry) = log.next_entry()? {
-            let RedoEntry::Moment(moment) = entry else {
+            let RedoEntry::TimeMark(moment) = entry else {
                 continue;
             };
             self.read = Some(moment.lsn);
@@ -175,7 +175,7 @@ impl Applying {
 #[cfg(test)]
 mod tests {
     use quorate_volume::protocol::{Change, PageId, Record, RecordHeader, VolumeEpoch};
-    use quorate_volume::redo::{Moment, RedoHeader, RedoWriter};
+    use quorate_volume::redo::{RedoHeader, RedoWriter, TimeMark};
 
     use super::*;
 
@@ -232,11 +232,11 @@ mod tests {
                 change: Change::Mark,
             };
             writer.put(&RedoEntry::Record(record)).unwrap();
-            let moment = Moment {
+            let moment = TimeMark {
                 lsn: Lsn(lsn),
                 at: UnixMillis(lsn * 10),
             };
-            writer.put(&RedoEntry::Moment(moment)).unwrap();
+            writer.put(&RedoEntry::TimeMark(moment)).unwrap();
         }
         writer.finish().unwrap()
     }
@@ -249,17 +249,17 @@ mod tests {
     #[test]
     fn log_is_wanted_up_to_the_last_moment_that_is_not_later() {
         let mut log = applying(184, &[15, 20]);
-        let wanted = log.look(&file(VOLUME, 10, 15), 0).unwrap();
+        let wanted = log.inspect(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));
         assert!(log.check().is_err(), "the second file was not read");
-        let wanted = log.look(&file(VOLUME, 15, 20), 0).unwrap();
+        let wanted = log.inspect(&file(VOLUME, 15, 20), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(18)), true));
         log.check().unwrap();
         let mut idle = applying(999, &[15]);
-        idle.look(&file(VOLUME, 10, 15), 0).unwrap();
+        idle.inspect(&file(VOLUME, 10, 15), 0).unwrap();
         idle.check().unwrap();
         let mut early = applying(5, &[15]);
-        let wanted = early.look(&file(VOLUME, 10, 15), 0).unwrap();
+        let wanted = early.inspect(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, early.is_over()), (None, true));
     }
 
@@ -269,9 +269,9 @@ mod tests {
         let runs = LogToApply::of(&source).unwrap().runs;
         let log = LogToApply::up_to(VolumeId(VOLUME.into()), Lsn(17), runs);
         let mut log = Applying::new(&log, Lsn(12), 8_192);
-        let wanted = log.look(&file(VOLUME, 10, 15), 0).unwrap();
+        let wanted = log.inspect(&file(VOLUME, 10, 15), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(15)), false));
-        let wanted = log.look(&file(VOLUME, 15, 20), 0).unwrap();
+        let wanted = log.inspect(&file(VOLUME, 15, 20), 0).unwrap();
         assert_eq!((wanted, log.is_over()), (Some(Lsn(17)), true));
     }
 
@@ -280,7 +280,7 @@ mod tests {
         for (volume, after, number) in [(VOLUME, 11, 0), ("cluster-OTHER", 10, 0), (VOLUME, 10, 1)]
         {
             let mut log = applying(184, &[15]);
-            let found = log.look(&file(volume, after, 15), number);
+            let found = log.inspect(&file(volume, after, 15), number);
             let error = found.unwrap_err().to_string();
             assert!(error.contains("than the one that is wanted"), "{error}");
         }

@@ -12,7 +12,7 @@ use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{Attempt, Cluster, Volume};
 use quorate_rds::clusters::records;
-use quorate_volume::View;
+use quorate_volume::VolumeView;
 use quorate_volume::protocol::VolumeId;
 
 use crate::agent::transfer::error::TransferError;
@@ -27,7 +27,7 @@ const FORKS_MAX: u32 = 2;
 /// How long is waited for the others after that: a node that is away fills its segments from the others.
 const OTHERS_WITHIN: Duration = Duration::from_secs(5);
 /// Time between two looks.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Filling<'_> {
     /// Whether the attempt forks the source, or copies it.
@@ -85,7 +85,7 @@ impl Filling<'_> {
     async fn place_forks(
         &self,
         source: &VolumeId,
-        view: &View,
+        view: &VolumeView,
         id: u64,
     ) -> Result<(), TransferError> {
         let catalog = &self.host.base.catalog;
@@ -152,7 +152,7 @@ impl Filling<'_> {
             if now.saturating_duration_since(began) > FORKED_WITHIN {
                 return Err(TransferError::Late("too few segments could be forked"));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 

@@ -155,7 +155,8 @@ impl Filling<'_> {
             if is_over {
                 break;
             }
-            let (done, total) = (source.pages_read(), source.pages());
+            let done = source.pages_read();
+            let total = source.pages();
             self.host
                 .note_progress(self.subject, self.run, done, total)
                 .await?;

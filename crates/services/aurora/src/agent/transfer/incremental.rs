@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{Archive, ObjectName};
 use quorate_base::UnixMillis;
 use quorate_rds::clusters::model::{ClusterBackup, ClusterSnapshot};
-use quorate_volume::View;
+use quorate_volume::VolumeView;
 use quorate_volume::image::{PageRuns, PageSource};
 
 use crate::agent::host::AuroraHost;
@@ -91,7 +91,7 @@ impl AuroraHost {
     pub(super) async fn plan_snapshot(
         &self,
         cluster: &str,
-        view: &Arc<View>,
+        view: &Arc<VolumeView>,
         prefix: &str,
     ) -> Result<Plan, TransferError> {
         let backup = self.base.catalog.view().read::<ClusterBackup>(cluster)?;
@@ -116,7 +116,7 @@ impl AuroraHost {
     async fn plan_increment(
         &self,
         cluster: &str,
-        view: Arc<View>,
+        view: Arc<VolumeView>,
         prefix: &str,
         chain: UnixMillis,
     ) -> Result<Option<Plan>, TransferError> {

@@ -6,8 +6,8 @@ use std::path::Path;
 use bytes::Bytes;
 
 use quorate_archive::Archive;
+use quorate_cipher::ScratchFile;
 use quorate_rds::clusters::model::SnapshotImage;
-use quorate_seal::ScratchFile;
 use quorate_volume::image::{PageSink, PartReader};
 use quorate_volume::protocol::{PageId, Record};
 
@@ -80,7 +80,8 @@ impl<'a> Rebuild<'a> {
     where
         F: Future<Output = Result<(), TransferError>>,
     {
-        let (archive, manifest) = (self.archive, &self.manifest);
+        let archive = self.archive;
+        let manifest = &self.manifest;
         let files = log.as_ref().map_or(0, LogToApply::files);
         let total = manifest.parts.len() as u64 + files;
         for (done, part) in (1..).zip(&manifest.parts) {

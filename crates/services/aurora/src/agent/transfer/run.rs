@@ -16,7 +16,7 @@ use crate::agent::transfer::error::TransferError;
 use crate::agent::transfer::progress::Subject;
 
 /// Longest time between two looks at the catalog.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// The inputs of an attempt.
 #[derive(Debug, Clone)]
@@ -49,7 +49,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
         }
         tokio::select! {
             _ = bell.changed() => {}
-            () = next_tick(LOOK_EVERY) => {}
+            () = next_tick(POLL_EVERY) => {}
         }
     }
 }
@@ -110,7 +110,7 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
             Ok(taken_on) => break taken_on,
             Err(e) => tracing::debug!(error = %e, "an attempt cannot be claimed yet"),
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     };
     let Some(attempt) = taken_on else {
         return;
@@ -170,7 +170,7 @@ impl AuroraHost {
     async fn tell_failure(&self, subject: &Subject, run: RunOf, why: &TransferError) {
         while let Err(e) = self.note_failure(subject, run, why).await {
             tracing::debug!(error = %e, "a failure cannot be recorded yet");
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 }

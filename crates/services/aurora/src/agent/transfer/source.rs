@@ -11,7 +11,7 @@ use quorate_base::Epoch;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::{model, records};
 use quorate_volume::protocol::{VolumeEpoch, VolumeId};
-use quorate_volume::{Layout, OpenOptions, View, Volume};
+use quorate_volume::{Layout, OpenOptions, Volume, VolumeView};
 
 use crate::agent::host::AuroraHost;
 use crate::agent::layout::layout_of;
@@ -25,7 +25,7 @@ const OPEN_WITHIN: Duration = Duration::from_secs(60);
 /// How long a volume may take to have as many protection groups as are needed.
 const GROUPS_WITHIN: Duration = Duration::from_secs(120);
 /// Time between two looks at a layout.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 /// Bytes of pages that an open volume keeps in memory here: pages are written whole and never read.
 const CACHE_BYTES: usize = 4 << 20;
 
@@ -50,7 +50,7 @@ impl AuroraHost {
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Option<Epoch>,
-    ) -> Result<(Arc<View>, Following), TransferError> {
+    ) -> Result<(Arc<VolumeView>, Following), TransferError> {
         // Kept until the view is there: it tells segments what is complete.
         let _opened = match epoch {
             Some(epoch) => Some(self.open_volume(volume, epoch).await?),
@@ -64,7 +64,7 @@ impl AuroraHost {
             if view.groups().len() >= patiently(|| self.count_groups(volume)).await? {
                 return Ok((view, following));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         Err(TransferError::Late("the volume's layout kept changing"))
     }
@@ -81,8 +81,8 @@ impl AuroraHost {
         self: &Arc<Self>,
         id: u64,
         volume: &VolumeId,
-    ) -> Result<(Arc<View>, Following), TransferError> {
-        let view = View::open_acknowledged(
+    ) -> Result<(Arc<VolumeView>, Following), TransferError> {
+        let view = VolumeView::open_acknowledged(
             self.caller.clone(),
             self.transfer_layout(volume)?,
             self.base.config.node.clone(),
@@ -128,7 +128,8 @@ impl AuroraHost {
         volume: &VolumeId,
         tell: impl Fn(Layout) + Send + 'static,
     ) -> Following {
-        let (host, volume) = (self.clone(), volume.clone());
+        let host = self.clone();
+        let volume = volume.clone();
         let task = tokio::spawn(async move {
             let mut told = None;
             loop {
@@ -140,7 +141,7 @@ impl AuroraHost {
                     Ok(_) => {}
                     Err(e) => tracing::warn!(%volume, error = %e, "a layout cannot be read"),
                 }
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
         });
         Following(task.abort_handle())
@@ -175,7 +176,7 @@ impl AuroraHost {
             if Instant::now() > deadline {
                 return Err(TransferError::Late("the volume did not grow in time"));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 }

@@ -8,15 +8,15 @@ use tokio::sync::mpsc;
 
 use quorate_archive::{Archive, ObjectName};
 use quorate_base::UnixMillis;
+use quorate_cipher::ScratchFile;
 use quorate_control::{CatalogError, Txn};
 use quorate_rds::clusters::model::{Attempt, ClusterSnapshot, RunOf, SnapshotImage};
 use quorate_rds::clusters::records;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::EventCategory;
-use quorate_seal::ScratchFile;
 use quorate_volume::image::{PageSource, PartError, PartWriter};
 use quorate_volume::protocol::{PageId, VolumeId};
-use quorate_volume::{Pages, View};
+use quorate_volume::{Pages, VolumeView};
 
 use crate::agent::host::AuroraHost;
 use crate::agent::transfer::error::TransferError;
@@ -58,11 +58,9 @@ impl AuroraHost {
         let (sender, mut parts) = mpsc::channel(PARTS_WAITING_MAX);
         let plan = self.plan_snapshot(&volume.0, &view, &prefix).await?;
         manifest.parts = plan.parts;
-        let (total, page_bytes, place) = (
-            plan.source.pages(),
-            manifest.page_bytes,
-            self.config.transfers.clone(),
-        );
+        let total = plan.source.pages();
+        let page_bytes = manifest.page_bytes;
+        let place = self.config.transfers.clone();
         let reader =
             tokio::task::spawn_blocking(move || read_parts(plan.source, page_bytes, place, sender));
         while let Some(part) = parts.recv().await {
@@ -98,7 +96,11 @@ impl AuroraHost {
         self.archive.as_ref().ok_or_else(node)
     }
 
-    fn describe(&self, snapshot: &ClusterSnapshot, view: &View) -> Result<Manifest, TransferError> {
+    fn describe(
+        &self,
+        snapshot: &ClusterSnapshot,
+        view: &VolumeView,
+    ) -> Result<Manifest, TransferError> {
         let settings = &snapshot.settings;
         let page_bytes = u32::try_from(view.page_bytes()).expect("pages are small");
         Ok(Manifest {

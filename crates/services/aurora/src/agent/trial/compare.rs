@@ -20,7 +20,7 @@ use crate::decide::trial::{Compared, TrialLog, TrialOutcome, decide_log};
 /// How long the log may take to reach the archive, beyond `aurora_backup_every_ms`.
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(600);
 /// Time between two looks at the archiver's progress.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// A trial that the catalog asks of this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,14 +54,16 @@ async fn compare(
     host: &Arc<AuroraHost>,
     assignment: &Assignment,
 ) -> Result<TrialOutcome, TransferError> {
-    let (volume, image) = (&assignment.volume, &assignment.trial.image);
+    let volume = &assignment.volume;
+    let image = &assignment.trial.image;
     let mut source = sample(host, assignment).await?;
     let lsn = source.lsn;
     let base = image.lsn.filter(|base| *base <= lsn);
     let base = base.ok_or(TransferError::Late("the segments are behind the snapshot"))?;
     let runs = wait_for_log(host, volume, base, lsn).await?;
 
-    let (folder, range) = (&host.config.transfers, source.share.range.clone());
+    let folder = &host.config.transfers;
+    let range = source.share.range.clone();
     let scratch = Scratch::new(folder, range, source.page_bytes, source.pages_max)?;
     let log = LogToApply::up_to(volume.clone(), lsn, &runs);
     let rebuild = Rebuild::open(host, image).await?;
@@ -90,7 +92,8 @@ async fn compare(
 /// Takes the checksums of this trial's share. The view ends with the call, so segments keep old pages no longer than needed.
 async fn sample(host: &Arc<AuroraHost>, assignment: &Assignment) -> Result<Sample, TransferError> {
     let (view, _following) = host.open_view(&assignment.volume, None).await?;
-    let (lsn, page_bytes) = (view.at(), view.page_bytes());
+    let lsn = view.at();
+    let page_bytes = view.page_bytes();
     let pages_max = usize::try_from(host.config.trial_bytes_max / page_bytes as u64);
     let pages_max = pages_max.unwrap_or(usize::MAX).max(1);
     let mut source = blocking(move || Ok(PageSource::new(view)?)).await?;
@@ -145,7 +148,7 @@ async fn wait_for_log(
         let backup = backup.ok_or(TransferError::Overruled)?;
         match decide_log(&backup.record, base, to) {
             TrialLog::Archived(runs) => return Ok(runs),
-            TrialLog::NotYet => tokio::time::sleep(LOOK_EVERY).await,
+            TrialLog::NotYet => tokio::time::sleep(POLL_EVERY).await,
             TrialLog::Never => return Err(TransferError::Late("the chain of log has ended")),
         }
     }

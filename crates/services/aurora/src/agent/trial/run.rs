@@ -16,20 +16,20 @@ use crate::agent::trial::compare::{Assignment, try_backup};
 use crate::decide::trial::{TrialOutcome, apply_outcome};
 
 /// Time between two looks at the catalog.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs this node's trials, for ever. A trial that the controller has ended is stopped.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     loop {
         let Some(assignment) = assignments(&host).into_iter().min_by_key(|a| a.trial.began) else {
-            next_tick(LOOK_EVERY).await;
+            next_tick(POLL_EVERY).await;
             continue;
         };
         let mut task = JoinSet::new();
         task.spawn(try_and_record(host.clone(), assignment.clone()));
         // The node's view of the catalog shows the result a little later than it is recorded.
         while assignments(&host).contains(&assignment) {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
     }
 }
@@ -66,7 +66,7 @@ async fn try_and_record(host: Arc<AuroraHost>, assignment: Assignment) {
     tracing::info!(volume = %assignment.volume, ?outcome, "a trial restore has ended");
     while let Err(error) = retry(|| record(&host, &assignment, &outcome)).await {
         tracing::debug!(%error, "the result of a trial restore cannot be recorded yet");
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
@@ -76,7 +76,8 @@ async fn record(
     assignment: &Assignment,
     outcome: &TrialOutcome,
 ) -> Result<(), CatalogError> {
-    let (catalog, id) = (&host.base.catalog, &assignment.volume.0);
+    let catalog = &host.base.catalog;
+    let id = &assignment.volume.0;
     let cluster = host.read_cluster(id).await?;
     let Some((cluster, backup)) = cluster.zip(catalog.read::<ClusterBackup>(id).await?) else {
         return Ok(());

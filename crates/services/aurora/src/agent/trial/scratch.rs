@@ -9,7 +9,7 @@ use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
 
-use quorate_seal::ScratchPages;
+use quorate_cipher::ScratchPages;
 use quorate_volume::protocol::{Change, PageId, Record};
 
 use crate::agent::transfer::{PageTarget, TransferError};

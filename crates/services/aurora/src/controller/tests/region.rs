@@ -282,7 +282,7 @@ impl Region {
         let volume: Option<Stored<Volume>> =
             self.catalog.read(&stored.record.resource_id).await.unwrap();
         let sessions = self.sessions(&stored.record, volume.as_ref().map(|v| &v.record));
-        let world = self.look(sessions);
+        let world = self.poll(sessions);
         let mut snapshots = world.snapshots.iter();
         plan_cluster(&world, &stored)
             .or_else(|| snapshots.find_map(|snapshot| plan_snapshot(&world, snapshot)))
@@ -298,7 +298,7 @@ impl Region {
                 term: 1,
                 sessions: Vec::new(),
             };
-            let world = self.look(sessions);
+            let world = self.poll(sessions);
             let mut backups = world.backups.iter();
             match backups.find_map(|backup| plan_backup_removal(&world, backup)) {
                 Some(plan) => drop(self.catalog.commit(plan.txn).await.unwrap()),
@@ -307,14 +307,14 @@ impl Region {
         }
     }
 
-    fn look(&self, sessions: Sessions) -> World {
+    fn poll(&self, sessions: Sessions) -> World {
         let view = self.catalog.view();
         let roster = Roster::new(view, sessions, self.away.clone()).unwrap();
         let config = ControllerConfig {
             backup_trial_every_ms: self.trial_every_ms,
             ..config()
         };
-        let mut world = World::look(view, roster, &config, &self.aurora()).unwrap();
+        let mut world = World::poll(view, roster, &config, &self.aurora()).unwrap();
         world.set_now(self.now.unwrap_or(world.now));
         world
     }

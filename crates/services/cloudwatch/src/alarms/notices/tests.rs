@@ -8,7 +8,7 @@ use quorate_region::transport::Caller;
 use quorate_region::{CertificateAuthority, Identity, RegionMap};
 
 use super::*;
-use crate::{History, Notifier};
+use crate::{MetricHistory, Notifier};
 
 /// Keeps each action with its message. The message `fails` is never accepted.
 #[derive(Default)]
@@ -66,7 +66,7 @@ async fn region() -> (WatchRegion, Arc<Webhook>) {
         name: map.region,
         account: Default::default(),
         catalog,
-        history: History::new(Default::default(), Vec::new(), caller),
+        history: MetricHistory::new(Default::default(), Vec::new(), caller),
         notifier: webhook.clone(),
         rules: None,
     };

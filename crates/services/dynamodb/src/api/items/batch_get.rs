@@ -12,7 +12,7 @@ use quorate_dynamo_lang::{Item, Projection};
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::items::answer::{body, item_value};
-use crate::api::items::batch_room::Room;
+use crate::api::items::batch_budget::ResponseBudget;
 use crate::api::items::capacity::{Consumed, Report, Units};
 use crate::api::items::get::{freshness, projection};
 use crate::api::items::input::{BatchGetInput, KeysInput, read};
@@ -64,10 +64,10 @@ pub(crate) async fn batch_get_item(
     let mut responses = Map::new();
     let mut unprocessed = Map::new();
     let mut capacity = Vec::new();
-    let mut room = Room::new();
+    let mut space = ResponseBudget::new();
     for (at, part) in parts.iter().enumerate() {
         let of_part = fetched.remove(&at).unwrap_or_default();
-        let taken = take(part, of_part, &mut room)?;
+        let taken = take(part, of_part, &mut space)?;
         responses.insert(part.name.clone(), Value::Array(taken.items));
         if !taken.left.is_empty() {
             unprocessed.insert(part.name.clone(), again(&part.asked, taken.left));
@@ -146,7 +146,8 @@ async fn fetch_all(
                 Err(e) => return Err(e),
             };
             let calls = context.region.calls.clone();
-            let (to, freshness) = (to.clone(), part.freshness);
+            let to = to.clone();
+            let freshness = part.freshness;
             let op = Op::Get {
                 key: key.clone(),
                 projection: part.projection.clone(),
@@ -188,11 +189,11 @@ struct Taken {
     consumed: Consumed,
 }
 
-fn take(part: &Part, fetched: Vec<Fetched>, room: &mut Room) -> Result<Taken, ApiError> {
+fn take(part: &Part, fetched: Vec<Fetched>, space: &mut ResponseBudget) -> Result<Taken, ApiError> {
     let mut taken = Taken::default();
     for ((key, to), found) in part.keys.iter().zip(fetched) {
         match found {
-            Ok((item, bytes)) if room.take(&part.route, to, bytes) => {
+            Ok((item, bytes)) if space.take(&part.route, to, bytes) => {
                 let units = Units::read(bytes, part.freshness == Freshness::Strong);
                 taken.consumed.add(&Consumed::of_table(units));
                 taken.items.extend(item.as_ref().map(item_value));

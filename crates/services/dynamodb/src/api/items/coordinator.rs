@@ -209,7 +209,8 @@ async fn prepare_all(
 ) -> Vec<(usize, Result<Answer, RouteError>)> {
     let mut under_way = JoinSet::new();
     for (at, part) in parts.iter().enumerate() {
-        let (calls, to) = (calls.clone(), part.to.clone());
+        let calls = calls.clone();
+        let to = part.to.clone();
         let op = Op::Prepare {
             txn,
             writes: part.writes.clone(),

@@ -2,8 +2,8 @@
 
 pub(crate) mod admission;
 pub(crate) mod answer;
+mod batch_budget;
 mod batch_get;
-mod batch_room;
 mod batch_write;
 pub(crate) mod cancellation;
 pub(crate) mod capacity;

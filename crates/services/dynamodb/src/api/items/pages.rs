@@ -109,7 +109,7 @@ impl Pages<'_> {
             let to = self.end_of_partition(from)?.min(segment.last);
             let read = u32::try_from(searched.scanned).unwrap_or(u32::MAX);
             let limit = self.limit.map(|limit| limit.saturating_sub(read));
-            let room = PAGE_BYTES_MAX.saturating_sub(searched.bytes).max(1);
+            let space = PAGE_BYTES_MAX.saturating_sub(searched.bytes).max(1);
             let plan = ScanPlan {
                 index: self.index(),
                 range: quorate_dynamo_store::HashRange {
@@ -117,7 +117,7 @@ impl Pages<'_> {
                     last: to,
                 },
                 start: start.clone(),
-                wanted: self.wanted(limit, room),
+                wanted: self.wanted(limit, space),
             };
             let op = Op::Scan {
                 plan,

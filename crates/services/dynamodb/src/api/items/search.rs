@@ -202,7 +202,8 @@ pub(crate) fn key_condition(
     placeholders: &mut Placeholders,
 ) -> Result<KeyCondition, ApiError> {
     let names = |of: &[(String, _)]| of.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
-    let (hash, range) = (names(&source.keys.hash), names(&source.keys.range));
+    let hash = names(&source.keys.hash);
+    let range = names(&source.keys.range);
     match (&input.key_condition_expression, input.key_conditions.take()) {
         (Some(text), _) => Ok(KeyCondition::parse(text, placeholders, &hash, &range)?),
         (None, conditions) => legacy::key_condition(conditions.unwrap_or_default(), &hash, &range),

@@ -38,7 +38,7 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Longest wait for the ledger to be made.
 const LEDGER_WAIT: Duration = Duration::from_secs(5);
 /// Pause between two looks at it.
-const LEDGER_LOOK: Duration = Duration::from_millis(10);
+const LEDGER_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -246,7 +246,7 @@ async fn repeated(
 }
 
 /// An action as it was sent, with its expressions parsed.
-struct Asked<'t> {
+struct ParsedAction<'t> {
     table: &'t str,
     write: WriteOp,
     show_old: bool,
@@ -257,9 +257,9 @@ fn parse<'t>(
     table: Option<&'t str>,
     verb: Verb,
     input: WriteInput,
-) -> Result<Asked<'t>, ApiError> {
+) -> Result<ParsedAction<'t>, ApiError> {
     let show_old = input.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
-    Ok(Asked {
+    Ok(ParsedAction {
         table: checks::table_name(context, table)?,
         write: write_op(verb, input)?,
         show_old,
@@ -320,7 +320,7 @@ fn only_one(item: TransactWriteItemInput) -> Result<(Verb, WriteInput), ApiError
     }
 }
 
-fn place(one: Asked<'_>, table: Arc<TableRoute>) -> Result<Planned, ApiError> {
+fn place(one: ParsedAction<'_>, table: Arc<TableRoute>) -> Result<Planned, ApiError> {
     let schema = table.table.record.schema();
     check_against(&table.table.record, &schema, &one.write)?;
     let key = schema.key_of(one.write.key());
@@ -405,7 +405,7 @@ async fn ensure_ledger(context: &Context<'_>) -> Result<(), ApiError> {
                 "The region's transactions are being set up",
             ));
         }
-        tokio::time::sleep(LEDGER_LOOK).await;
+        tokio::time::sleep(LEDGER_POLL).await;
     }
 }
 

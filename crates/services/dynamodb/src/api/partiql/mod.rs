@@ -8,7 +8,7 @@ mod call;
 mod execute;
 mod input;
 mod order;
-pub(super) mod rights;
+pub(super) mod permissions;
 mod select;
 mod token;
 mod transaction;

@@ -46,7 +46,7 @@ impl Found {
         self.bytes >= PAGE_BYTES_MAX || limit.is_some_and(|limit| self.read >= u64::from(limit))
     }
 
-    fn room(&self, limit: Option<u32>) -> Option<u32> {
+    fn space(&self, limit: Option<u32>) -> Option<u32> {
         let read = u32::try_from(self.read).unwrap_or(u32::MAX);
         limit.map(|limit| limit.saturating_sub(read))
     }
@@ -306,7 +306,7 @@ impl Reading<'_> {
             self.source.check_condition(&query)?;
             start_key::check(self.source, start.as_ref())?;
             start_key::check_within(self.source, &query, start.as_ref())?;
-            let pages = self.pages(rest.clone(), found.room(self.limit));
+            let pages = self.pages(rest.clone(), found.space(self.limit));
             let searched = pages.query(query, self.order.forward, start.take()).await?;
             let last = searched.last.clone();
             self.take(&mut found, searched);

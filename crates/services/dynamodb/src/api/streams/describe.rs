@@ -60,10 +60,8 @@ pub(super) async fn find_by(
 
 pub(super) async fn list(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
     let name = fields.table(context, "TableName")?;
-    let (limit, after) = (
-        fields.count("Limit", PAGE_MAX)?,
-        fields.string("ExclusiveStartStreamArn")?,
-    );
+    let limit = fields.count("Limit", PAGE_MAX)?;
+    let after = fields.string("ExclusiveStartStreamArn")?;
     fields.all_known()?;
     let mut tables = context.catalog().list::<TableRecord>().await?;
     if let Some(name) = name {
@@ -92,10 +90,8 @@ pub(super) async fn describe(
     fields: &Fields<'_>,
 ) -> Result<Value, ApiError> {
     let arn = fields.text("StreamArn")?;
-    let (limit, after) = (
-        fields.count("Limit", PAGE_MAX)?,
-        fields.string("ExclusiveStartShardId")?,
-    );
+    let limit = fields.count("Limit", PAGE_MAX)?;
+    let after = fields.string("ExclusiveStartShardId")?;
     let mut parent = None;
     if let Some(filter) = fields.structure("ShardFilter", "ShardFilter")? {
         required("Type", filter.choice("Type", &["CHILD_SHARDS"])?)?;

@@ -38,12 +38,14 @@ pub(super) async fn iterator(
     context: &Context<'_>,
     fields: &Fields<'_>,
 ) -> Result<Value, ApiError> {
-    let (arn, shard) = (fields.text("StreamArn")?, fields.text("ShardId")?);
+    let arn = fields.text("StreamArn")?;
+    let shard = fields.text("ShardId")?;
     let kind = required(
         "ShardIteratorType",
         fields.choice("ShardIteratorType", &ITERATOR_TYPES)?,
     )?;
-    let (number, since) = (fields.string("SequenceNumber")?, fields.time("Timestamp")?);
+    let number = fields.string("SequenceNumber")?;
+    let since = fields.time("Timestamp")?;
     fields.all_known()?;
     let (table, stream) = find(context, arn).await?;
     let shard = shard_of(shard).ok_or_else(no_shard)?;
@@ -87,13 +89,12 @@ pub(super) async fn iterator(
 }
 
 pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
-    let (text, limit) = (
-        fields.text("ShardIterator")?,
-        fields.count("Limit", RECORDS_MAX)?,
-    );
+    let text = fields.text("ShardIterator")?;
+    let limit = fields.count("Limit", RECORDS_MAX)?;
     fields.all_known()?;
     let mut iterator = ShardIterator::read(text, UnixMillis::now())?;
-    let (tap, shard) = (iterator.tap, iterator.shard);
+    let tap = iterator.tap;
+    let shard = iterator.shard;
     let found = find_by(context, &iterator.table, |stream| stream.tap == tap).await?;
     let (stored, stream) = found.ok_or_else(no_shard)?;
     let table = stored.record;

@@ -20,7 +20,7 @@ use crate::api::tables::rules::{self, Owner, Unfinished};
 use crate::api::tables::settle::settled;
 use crate::model::{
     AttributeDefinition, Billing, FailedRestore, IdCounter, KeyElement, TableClass, TableNumber,
-    TableRecord, TableStatus, TableTaps, uuid,
+    TableRecord, TableStatus, TableTaps,
 };
 
 /// Elements of a table's key and of a local index's.
@@ -148,7 +148,7 @@ impl<'j> Request<'j> {
         attributes.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(TableRecord {
             number: TableNumber::default(),
-            table_id: uuid(),
+            table_id: quorate_base::new_uuid(),
             status: TableStatus::Creating,
             created_at: now,
             attributes,

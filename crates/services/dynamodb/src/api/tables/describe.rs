@@ -268,10 +268,8 @@ fn warm(billing: Billing, throughput: &Throughput) -> Value {
 
 /// The maxima on demand; -1 is AWS's word for none.
 fn on_demand(throughput: &Throughput) -> Option<Value> {
-    let (read, write) = (
-        throughput.on_demand_read_max,
-        throughput.on_demand_write_max,
-    );
+    let read = throughput.on_demand_read_max;
+    let write = throughput.on_demand_write_max;
     if read.is_none() && write.is_none() {
         return None;
     }

@@ -19,7 +19,8 @@ pub(super) async fn settled(
         return Ok(written);
     }
     let view = context.catalog().view();
-    let (mut changes, deadline) = (view.subscribe(), tokio::time::Instant::now() + WAIT_MAX);
+    let mut changes = view.subscribe();
+    let deadline = tokio::time::Instant::now() + WAIT_MAX;
     let mut stored = context.catalog().read::<TableRecord>(name).await?;
     while let Some(table) = stored
         .map(|stored| stored.record)

@@ -40,7 +40,8 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
         }
     }
     violations.finish()?;
-    let (attribute, enabled) = (attribute.unwrap_or_default(), enabled.unwrap_or(false));
+    let attribute = attribute.unwrap_or_default();
+    let enabled = enabled.unwrap_or(false);
     if attribute.is_empty() {
         return Err(ApiError::validation(
             "TimeToLiveSpecification.AttributeName must be non empty",

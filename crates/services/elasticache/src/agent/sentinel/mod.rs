@@ -4,9 +4,9 @@
 //! Invariant: a Sentinel's word is taken over only when its configuration epoch is above the record's `elected`.
 
 mod fence;
-mod keeper;
 mod others;
 mod patience;
 mod process;
+mod supervisor;
 
-pub(crate) use keeper::run_sentinels;
+pub(crate) use supervisor::run_sentinels;

@@ -4,7 +4,7 @@ use quorate_control::Stored;
 use quorate_engines::redis::RedisClient;
 use quorate_engines::sentinel::{BUSY_MAX_MS, DEAD_AFTER_MS, DOWN_AFTER_MS, WatchedMaster};
 
-use super::keeper::seen;
+use super::supervisor::seen;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::agent::silence::Gone;

@@ -12,14 +12,14 @@ use quorate_engines::sentinel::{RunningSentinel, SentinelConfig, SentinelServer}
 
 use crate::agent::driver::StepError;
 use crate::agent::marker::Marker;
-use crate::agent::sentinel::keeper::Keeper;
+use crate::agent::sentinel::supervisor::SentinelSupervisor;
 use crate::model::{Sentinel, SentinelPasswords};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The record of the passwords that all Sentinels share.
 pub(super) const PASSWORDS: &str = "region";
 
-impl Keeper {
+impl SentinelSupervisor {
     /// Starts the Sentinel on its folder, and tells the catalog where it listens.
     pub(super) async fn start(&self, epoch: u64) -> Result<RunningSentinel, StepError> {
         let host = &self.host;

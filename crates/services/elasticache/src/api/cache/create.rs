@@ -189,12 +189,10 @@ pub(crate) async fn write_new_telling(
 }
 
 fn substitution_notice(settings: &Settings) -> Option<String> {
-    let (engine, runs, told) = (
-        settings.engine,
-        &settings.engine_version,
-        settings.version_asked.as_ref()?,
-    );
-    (!crate::catalogue::stands_for(engine, runs, told))
+    let engine = settings.engine;
+    let runs = &settings.engine_version;
+    let told = settings.version_asked.as_ref()?;
+    (!crate::offerings::stands_for(engine, runs, told))
         .then(|| format!("{engine} {runs} runs in place of {told}, which no host has. `quorate engine add` installs other versions."))
 }
 

@@ -10,8 +10,8 @@ use crate::api::cache::request::require_family;
 use crate::api::engines::{self, Engines};
 use crate::api::members::table_of;
 use crate::api::{Context, ElastiCacheError, Result, check, invalid, parameter_group, refused};
-use crate::catalogue::{default_group, family_told, version_key};
 use crate::model::{Cache, Engine, ParameterGroup, Status};
+use crate::offerings::{default_group, family_told, version_key};
 
 /// Applies the plain members of the request, and the other settings that take effect with the answer.
 pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
@@ -59,7 +59,7 @@ pub(crate) async fn change_waiting(
         .as_ref()
         .or(pending.engine_version.as_ref());
     let version = version
-        .map_or(cache.settings.version_told(), String::as_str)
+        .map_or(cache.settings.reported_version(), String::as_str)
         .to_owned();
     change_parameter_group(context, cache, engine, &version).await
 }
@@ -72,7 +72,8 @@ pub(crate) async fn change_version(
     becomes: Option<Engine>,
     asked: Option<&str>,
 ) -> Result<()> {
-    let (settings, pending) = (&mut cache.settings, &mut cache.pending);
+    let settings = &mut cache.settings;
+    let pending = &mut cache.pending;
     if asked.is_none() && pending.engine == becomes {
         return Ok(());
     }
@@ -87,10 +88,8 @@ pub(crate) async fn change_version(
     let wanted = present.resolve(context, engine, asked)?;
     engines::check_reads(engine, &wanted, settings)?;
     let stands_for = present.told(engine, &wanted, asked);
-    let (told, next) = (
-        settings.version_told(),
-        stands_for.as_ref().unwrap_or(&wanted),
-    );
+    let told = settings.reported_version();
+    let next = stands_for.as_ref().unwrap_or(&wanted);
     if becomes.is_none() && version_key(next) < version_key(told) {
         return refused(format!(
             "Cannot downgrade {engine} from version {told} to {next}."

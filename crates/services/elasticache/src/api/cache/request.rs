@@ -8,8 +8,8 @@ use crate::api::engines::{Engines, check_reads};
 use crate::api::members::table_of;
 use crate::api::parameter_group::{self, FoundGroup};
 use crate::api::{Context, ElastiCacheError, Kind, Result, check, refused, snapshot, subnet_group};
-use crate::catalogue::{default_group, family_told, has_data_tiering};
 use crate::model::{CacheKind, Engine, Settings, Snapshot};
+use crate::offerings::{default_group, family_told, has_data_tiering};
 
 /// Ports of AWS's defaults.
 const REDIS_PORT: u16 = 6379;

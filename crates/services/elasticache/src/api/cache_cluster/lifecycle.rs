@@ -144,6 +144,7 @@ pub(super) async fn write(
     cache: Cache,
 ) -> Reply {
     let stored = &commit(context, txn, cluster.stored, cache).await?;
-    let (id, cluster) = (name.to_ascii_lowercase(), ClusterRef { stored, ..cluster });
+    let id = name.to_ascii_lowercase();
+    let cluster = ClusterRef { stored, ..cluster };
     Ok(vec![shape::to_element(context, &id, cluster, false)])
 }

@@ -40,7 +40,7 @@ pub(super) fn to_element(
         .field("ClientDownloadLandingPage", "")
         .with_all(table_of(CacheKind::LoneNode).fields(settings))
         .field("Engine", settings.engine)
-        .field("EngineVersion", settings.version_told())
+        .field("EngineVersion", settings.reported_version())
         .field("CacheClusterStatus", status)
         .field("NumCacheNodes", nodes.len())
         .field_if("PreferredAvailabilityZone", zone_of(&nodes))

@@ -7,8 +7,8 @@ use crate::api::cache::{Plan, ShardPlan, new_settings, restore_source, write_new
 use crate::api::engines::{self, Engines};
 use crate::api::replication_group::{auth, protection, shape};
 use crate::api::{Context, Reply, Result, check, invalid, parameter_group, refused, tags};
-use crate::catalogue::{find_node_type, version_key};
 use crate::model::{CacheKind, Engine, Settings, SlotRange, Snapshot};
+use crate::offerings::{find_node_type, version_key};
 
 /// Members of a shard, the primary among them.
 const MEMBERS_MAX: u16 = 6;
@@ -54,7 +54,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     settings.shards = layout.shards;
     settings.replicas = layout.replicas;
     if let Some(source) = &source {
-        check_room(&settings, &source.record)?;
+        check_space(&settings, &source.record)?;
     }
     protection::of_new(context, &mut settings).await?;
     settings.auth = auth::of_new(context, engine, settings.transit_encryption).await?;
@@ -72,7 +72,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// Each shard of a snapshot is loaded whole before its keys are spread. A smaller node would evict keys that the group has room for.
-fn check_room(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
+fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
     let memory = |of: &Settings| find_node_type(&of.node_type).map(|node| node.maxmemory_bytes);
     let spreads = usize::from(settings.shards) > snapshot.shards.len();
     if spreads && memory(settings) < memory(&snapshot.settings) {
@@ -100,7 +100,8 @@ async fn failover(context: &Context<'_>, layout: &Layout, settings: &mut Setting
     if settings.automatic_failover && !layout.cluster_mode {
         engines.check_sentinels(context)?;
     }
-    let (engine, version) = (settings.engine, &settings.engine_version);
+    let engine = settings.engine;
+    let version = &settings.engine_version;
     engines.check_zones(context, engine, version, &layout.zones)
 }
 

@@ -2,8 +2,8 @@
 
 use crate::api::engines::Engines;
 use crate::api::{Context, Result, invalid, refused};
-use crate::catalogue::version_key;
 use crate::model::{Auth, Cache, Durability, Engine, Order, Settings, Shard, Transit};
+use crate::offerings::version_key;
 
 /// Reads both for a new group.
 pub(super) async fn of_new(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
@@ -17,11 +17,10 @@ pub(super) async fn of_new(context: &Context<'_>, settings: &mut Settings) -> Re
 
 /// Lets the changes that a request asks for wait.
 pub(super) async fn change(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
-    let (settings, pending) = (&cache.settings, &mut cache.pending);
-    let (now, asked) = (
-        settings.transit(),
-        transit(context, pending.transit.unwrap_or(settings.transit()))?,
-    );
+    let settings = &cache.settings;
+    let pending = &mut cache.pending;
+    let now = settings.transit();
+    let asked = transit(context, pending.transit.unwrap_or(settings.transit()))?;
     pending.transit = Some(asked).filter(|asked| *asked != now);
     match (now, pending.transit) {
         (Transit::Off, Some(Transit::Required)) => {

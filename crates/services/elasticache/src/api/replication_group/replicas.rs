@@ -91,7 +91,8 @@ pub(crate) async fn add_replica(
             )));
         }
         let id = Some(cluster_id.to_owned());
-        let (zone, txn) = (zone.clone(), Txn::new());
+        let zone = zone.clone();
+        let txn = Txn::new();
         let txn = add_member(context, &stored.id, &mut cache, shard, zone, id, txn)?;
         let own = read_tags(&context.params)?;
         let added = cache.topology.shards.get_mut(&shard).and_then(|s| s.members.values_mut().next_back());

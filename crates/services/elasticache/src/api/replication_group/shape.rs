@@ -7,13 +7,13 @@ use crate::api::Context;
 use crate::api::cache::{log_delivery_element, member_id};
 use crate::api::members::table_of;
 use crate::api::replication_group::protection;
-use crate::catalogue::has_data_tiering;
 use crate::decide::daily::chosen_for_snapshots;
 use crate::decide::endpoints::{endpoint_id_of, main_endpoint_id, reader_endpoint_id};
 use crate::model::{
     Auth, Cache, Durability, Member, MemberNumber, PendingChanges, Shard, ShardNumber, SlotRange,
     Status, Transit,
 };
+use crate::offerings::has_data_tiering;
 
 /// The number of the one cache node of a Redis or Valkey cluster.
 const CACHE_NODE_ID: &str = "0001";

@@ -8,8 +8,8 @@ use crate::api::serverless::{request, shape};
 use crate::api::{
     Context, Kind, Reply, Result, check, invalid, refused, snapshot, subnet_group, tags,
 };
-use crate::catalogue::{default_group, family_told};
 use crate::model::{CacheKind, Engine, Serverless, Settings, Snapshot};
+use crate::offerings::{default_group, family_told};
 
 /// With the primary, one member in each of three zones.
 const REPLICAS: u16 = 2;
@@ -125,10 +125,10 @@ fn check_fit(settings: &Settings, source: &Stored<Snapshot>, capacity: u64) -> R
         .serverless
         .as_ref()
         .and_then(Serverless::storage_bytes_max);
-    let room = maximum.unwrap_or(capacity).min(capacity);
-    if bytes > room {
+    let space = maximum.unwrap_or(capacity).min(capacity);
+    if bytes > space {
         return refused(format!(
-            "Snapshot {} has {bytes} bytes, but DataStorage and the hosts' memory allow the cache only {room}.",
+            "Snapshot {} has {bytes} bytes, but DataStorage and the hosts' memory allow the cache only {space}.",
             source.id
         ));
     }

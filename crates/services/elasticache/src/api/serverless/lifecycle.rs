@@ -94,7 +94,8 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
                 ));
             }
         }
-        let (mut txn, mut final_snapshot) = (Txn::new(), None);
+        let mut txn = Txn::new();
+        let mut final_snapshot = None;
         if let Some(name) = context.params.text("FinalSnapshotName") {
             let (id, snapshot) =
                 snapshot::intent(context, &stored, Kind::ServerlessCache, name).await?;

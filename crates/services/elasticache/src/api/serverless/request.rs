@@ -8,8 +8,8 @@ use crate::api::engines::Engines;
 use crate::api::members::SERVERLESS;
 use crate::api::replication_group::check_groups;
 use crate::api::{Context, Result, check, invalid, refused};
-use crate::catalogue::version_key;
 use crate::model::{Auth, Engine, GB_BYTES, Settings, UsageLimit};
+use crate::offerings::version_key;
 
 const STORAGE_GB: RangeInclusive<u32> = 1..=5_000;
 const ECPUS_PER_SECOND: RangeInclusive<u32> = 1_000..=15_000_000;
@@ -60,21 +60,21 @@ pub(super) async fn apply(context: &Context<'_>, settings: &mut Settings) -> Res
     };
     serverless.storage_gb = limit;
     let tenths = capacity * 10 / GB_BYTES;
-    let room = format!(
+    let space = format!(
         "the hosts of this region have memory for {}.{} GB in one cache",
         tenths / 10,
         tenths % 10
     );
     if serverless.storage_bytes_min() > capacity {
         return invalid(format!(
-            "The minimum of DataStorage cannot be provided: {room}."
+            "The minimum of DataStorage cannot be provided: {space}."
         ));
     }
     let is_beyond = serverless
         .storage_bytes_max()
         .is_some_and(|bytes| bytes > capacity);
     notices.extend(
-        is_beyond.then(|| format!("The cache cannot grow to its maximum of DataStorage: {room}.")),
+        is_beyond.then(|| format!("The cache cannot grow to its maximum of DataStorage: {space}.")),
     );
     Ok(notices)
 }
@@ -147,7 +147,7 @@ pub(super) fn check_version(settings: &Settings) -> Result<()> {
         Engine::Redis | Engine::Valkey => vec![REDIS_MAJOR_MIN],
         Engine::Memcached => vec![1, 6],
     };
-    match [&settings.engine_version, settings.version_told()]
+    match [&settings.engine_version, settings.reported_version()]
         .into_iter()
         .find(|version| version_key(version) < oldest)
     {

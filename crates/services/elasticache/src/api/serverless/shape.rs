@@ -14,7 +14,8 @@ use crate::model::{
 
 /// `ServerlessCache`, as an element of this name.
 pub(super) fn cache(name: &'static str, context: &Context<'_>, stored: &Stored<Cache>) -> Element {
-    let (cache, settings) = (&stored.record, &stored.record.settings);
+    let cache = &stored.record;
+    let settings = &stored.record.settings;
     let host = context.host(&main_endpoint_id(&stored.id), cache.endpoint);
     let endpoint = |name, at: EndpointAddress| {
         Element::new(name)
@@ -32,7 +33,7 @@ pub(super) fn cache(name: &'static str, context: &Context<'_>, stored: &Stored<C
         .field("Status", cache.status.of_serverless())
         .field("Engine", settings.engine)
         .field("MajorEngineVersion", major_version(settings))
-        .field("FullEngineVersion", settings.version_told())
+        .field("FullEngineVersion", settings.reported_version())
         .with_all(settings.serverless.as_ref().and_then(usage_limits))
         .with_all(SERVERLESS.fields(settings))
         .field("StorageEncryptionType", "none")
@@ -80,7 +81,7 @@ pub(super) fn major_version(settings: &Settings) -> String {
     } else {
         1
     };
-    Vec::from_iter(settings.version_told().split('.').take(numbers)).join(".")
+    Vec::from_iter(settings.reported_version().split('.').take(numbers)).join(".")
 }
 
 /// `ServerlessCacheSnapshot`.

@@ -16,7 +16,8 @@ const KIND: Kind = Kind::ServerlessSnapshot;
 
 /// `CreateServerlessCacheSnapshot`.
 pub(crate) async fn create_snapshot(context: &Context<'_>) -> Reply {
-    let (name, tags) = (context.params.required(NAME)?, read_tags(&context.params)?);
+    let name = context.params.required(NAME)?;
+    let tags = read_tags(&context.params)?;
     retry(|| async {
         let stored = lifecycle::find_available(context).await?;
         let (id, mut snapshot) =
@@ -72,10 +73,8 @@ pub(crate) async fn delete_snapshot(context: &Context<'_>) -> Reply {
 
 /// `ExportServerlessCacheSnapshot`.
 pub(crate) async fn export_snapshot(context: &Context<'_>) -> Reply {
-    let (name, bucket) = (
-        context.params.required(NAME)?,
-        context.params.required("S3BucketName")?,
-    );
+    let name = context.params.required(NAME)?;
+    let bucket = context.params.required("S3BucketName")?;
     if !is_bucket_name(bucket) {
         return invalid(format!(
             "Invalid value '{bucket}' for S3BucketName: it is not the name of a bucket."

@@ -183,7 +183,8 @@ pub(crate) async fn begin_copy(
     table: &Table,
     member: &str,
 ) -> Result<(String, Snapshot)> {
-    let (params, target_member) = (&context.params, format!("Target{member}"));
+    let params = &context.params;
+    let target_member = format!("Target{member}");
     let source = params.required(&format!("Source{member}"))?;
     let target = params.required(&target_member)?;
     let tags = read_tags(params)?;

@@ -5,8 +5,8 @@ use quorate_wire::xml::Element;
 use crate::api::Context;
 use crate::api::replication_group::{enabled, slots_text};
 use crate::api::subnet_group::vpc_of;
-use crate::catalogue::has_data_tiering;
 use crate::model::{CacheKind, Snapshot, SnapshotSource, SnapshotStatus};
+use crate::offerings::has_data_tiering;
 
 const MIB: u64 = 1 << 20;
 
@@ -59,7 +59,7 @@ pub(super) fn to_element(
         .field("SnapshotSource", source_word(snapshot.source))
         .field("CacheNodeType", &settings.node_type)
         .field("Engine", settings.engine)
-        .field("EngineVersion", settings.version_told())
+        .field("EngineVersion", settings.reported_version())
         .field_if("PreferredAvailabilityZone", zone)
         .field_if("CacheClusterCreateTime", snapshot.cache_created_at)
         .field("PreferredMaintenanceWindow", &settings.maintenance_window)

@@ -66,7 +66,8 @@ async fn log_delivery_is_checked() {
 async fn data_tiering_goes_with_its_node_types() {
     let world = World::new().await;
     let tiered = GROUP.replace("cache.t3.micro", "cache.r6gd.xlarge");
-    let (code, words) = ("InvalidParameterCombination", "r6gd");
+    let code = "InvalidParameterCombination";
+    let words = "r6gd";
     world.refuses(&format!("{tiered}a"), code, words).await;
     let asked = "&DataTieringEnabled=true";
     world

@@ -45,7 +45,9 @@ pub(super) struct Reply(Vec<(String, String)>);
 impl Reply {
     fn parse(document: &[u8]) -> Reply {
         let mut reader = Reader::from_reader(document);
-        let (mut path, mut leaves, mut text) = (Vec::new(), Vec::new(), String::new());
+        let mut path = Vec::new();
+        let mut leaves = Vec::new();
+        let mut text = String::new();
         loop {
             match reader.read_event().unwrap() {
                 Event::Start(tag) => {

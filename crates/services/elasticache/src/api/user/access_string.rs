@@ -1,7 +1,7 @@
 //! The grammar of access strings: the words of Redis's ACL that say what a user may do. Passwords are no part of them.
 
 use crate::api::{ElastiCacheError, Result};
-use crate::catalogue::is_command;
+use crate::offerings::is_command;
 
 const ACCESS_STRING_CHARS_MAX: usize = 4_096;
 const WORDS: [&str; 12] = [

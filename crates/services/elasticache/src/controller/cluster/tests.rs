@@ -132,7 +132,7 @@ impl Region {
             endpoint_address: IpAddr::V4(Ipv4Addr::LOCALHOST),
         };
         let roster = Roster::new(catalog.view(), sessions, BTreeMap::new()).unwrap();
-        let world = World::look(catalog.view(), roster, &config).unwrap();
+        let world = World::poll(catalog.view(), roster, &config).unwrap();
         let plan = plan_cluster(&world, &stored)?;
         catalog.commit(plan.txn).await.unwrap();
         self.cache = catalog.read::<Cache>("c").await.unwrap().unwrap().record;

@@ -135,7 +135,7 @@ impl Region {
         let sessions = self.sessions(&stored.record);
         let view = self.catalog.view();
         let roster = Roster::new(view, sessions, self.away.clone()).unwrap();
-        let world = World::look(view, roster, &config).unwrap();
+        let world = World::poll(view, roster, &config).unwrap();
         let plan = plan_cache(&world, &stored)?;
         self.catalog.commit(plan.txn).await.unwrap();
         Some(plan.what)

@@ -158,7 +158,8 @@ fn a_primary_takes_an_epoch_of_its_own_then_meets_all_then_takes_slots() {
     assert_eq!(world.step(), None, "it is being met with TLS");
     world.node(2, 2).address = Some(address(2, 2));
     world.node(2, 2).handshake = false;
-    let (first, last) = (HALF + 1, SLOTS - 1);
+    let first = HALF + 1;
+    let last = SLOTS - 1;
     let takes = ClusterStep::AddSlots(vec![SlotRange { first, last }]);
     assert_eq!(world.step(), Some(takes));
 }

@@ -22,7 +22,7 @@ use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
 
 const SHARD: ShardNumber = ShardNumber(1);
 /// Most steps between two looks of an agent.
-const LOOK_MAX: u64 = 4;
+const POLL_MAX: u64 = 4;
 
 /// A rule that the agents do not keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +46,7 @@ struct Agent {
     lost_since: Option<u64>,
     known_since: Option<u64>,
     promoted_at: Option<u64>,
-    next_look: u64,
+    next_poll: u64,
     /// The record, as it saw it last.
     seen: Topology,
     /// What it says in its session, and when it was last heard.
@@ -124,7 +124,7 @@ impl Region {
             let data = &self.servers.all[other].data;
             let has = |write: &u32| data.log.contains(write);
             let whole_since = data.whole_since.unwrap_or(self.now);
-            let noticed = self.now - whole_since.max(data.copied_since) > LOOK_MAX;
+            let noticed = self.now - whole_since.max(data.copied_since) > POLL_MAX;
             let able = reached[other] && data.runs && self.servers.is_current(other);
             able && noticed && self.ledger.confirmed.iter().all(has)
         };
@@ -174,7 +174,7 @@ impl Region {
     }
 
     /// What `agent::member` does at each look. `has_catalog`: it can read and write records.
-    fn look(&mut self, own: usize, has_catalog: bool) {
+    fn poll(&mut self, own: usize, has_catalog: bool) {
         if has_catalog && self.rng.random_ratio(7, 10) {
             self.agents[own].seen = self.topology.clone();
         }
@@ -308,9 +308,9 @@ impl World for Region {
                 let data = &mut self.servers.all[member].data;
                 data.disk = data.log.clone();
             }
-            if self.agents[member].host.has_power() && self.now >= self.agents[member].next_look {
-                self.agents[member].next_look = self.now + self.rng.random_range(1..=LOOK_MAX);
-                self.look(member, is_reached && quorum);
+            if self.agents[member].host.has_power() && self.now >= self.agents[member].next_poll {
+                self.agents[member].next_poll = self.now + self.rng.random_range(1..=POLL_MAX);
+                self.poll(member, is_reached && quorum);
             }
             if is_reached {
                 self.agents[member].heard = self.now;

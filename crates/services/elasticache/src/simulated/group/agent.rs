@@ -32,7 +32,7 @@ pub(super) struct Agent {
     pub(super) primary_dead: bool,
     /// When somebody else last changed that, and at which epoch of the record.
     pub(super) moved: Option<(u64, Epoch)>,
-    pub(super) next_look: u64,
+    pub(super) next_poll: u64,
     /// The record, as it saw it last.
     pub(super) seen: Cache,
     /// Where its node's Sentinel says that the primary is.
@@ -59,7 +59,7 @@ impl Agent {
             promotable: true,
             primary_dead: false,
             moved: None,
-            next_look: 0,
+            next_poll: 0,
             seen: seen.clone(),
             elected: Some(0),
             told: None,
@@ -73,7 +73,7 @@ impl Agent {
             is_whole: false,
             has_epoch: 0,
             down_since: now,
-            next_look: now,
+            next_poll: now,
             elected: None,
             heard: now,
             ..Agent::new(None, seen)
@@ -94,7 +94,8 @@ impl Agent {
 
     /// As `agent::engine` does with the answer to `INFO`.
     pub(super) fn note_info(&mut self, data: &Data, is_primary: bool, epoch: Epoch, now: u64) {
-        let (info, follows) = (&data.info(), data.follows);
+        let info = &data.info();
+        let follows = data.follows;
         self.is_whole |= becomes_whole(info, is_primary);
         self.promotable = may_be_promoted(self.promotable, self.role.is_none(), info);
         if follows != self.role {

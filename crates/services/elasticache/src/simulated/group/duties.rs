@@ -84,12 +84,13 @@ impl Region {
     }
 
     /// What `agent::member` does at each look.
-    pub(super) fn look(&mut self, own: usize, has_catalog: bool) {
+    pub(super) fn poll(&mut self, own: usize, has_catalog: bool) {
         let cache = self.agents[own].seen.clone();
         let shard = &cache.topology.shards[&SHARD];
         let me = MemberNumber(number(own));
         let record = &shard.members[&me];
-        let (now, is_primary) = (self.now, shard.primary == Some(me));
+        let now = self.now;
+        let is_primary = shard.primary == Some(me);
         let data = &self.servers[own];
         let is_dead = |primary: usize| {
             !self.servers[primary].runs
@@ -152,7 +153,7 @@ impl Region {
         let sees_the_past = has_catalog && shard.epoch != self.shard().epoch;
         if matches!(step, MemberStep::Start(_)) && sees_the_past {
             self.agents[own].seen = self.cache.clone();
-            self.agents[own].next_look = now;
+            self.agents[own].next_poll = now;
             return;
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Wait(_)) {
@@ -172,10 +173,8 @@ impl Region {
     }
 
     fn perform(&mut self, own: usize, step: MemberStep, has_catalog: bool) {
-        let (now, epoch) = (
-            self.now,
-            self.agents[own].seen.topology.shards[&SHARD].epoch,
-        );
+        let now = self.now;
+        let epoch = self.agents[own].seen.topology.shards[&SHARD].epoch;
         let restarts = self.agents[own].seen.topology.shards[&SHARD].members
             [&MemberNumber(number(own))]
             .restarts;
@@ -223,8 +222,10 @@ impl Region {
     }
 
     fn note_started(&mut self, own: usize, has_catalog: bool) {
-        let (agent, now) = (&self.agents[own], self.clock());
-        let (started, begins) = (agent.started, agent.role.is_some() && !agent.is_whole);
+        let agent = &self.agents[own];
+        let now = self.clock();
+        let started = agent.started;
+        let begins = agent.role.is_some() && !agent.is_whole;
         let me = MemberNumber(number(own));
         if has_catalog && let Some(member) = self.shard_mut().members.get_mut(&me) {
             member.runs(at(own), started, begins, now);
@@ -291,7 +292,8 @@ impl Region {
 
     /// As `controller::replace`: a replica whose host is gone for good begins anew on another one.
     fn replace_lost(&mut self) {
-        let (now, clock) = (self.now, self.clock());
+        let now = self.now;
+        let clock = self.clock();
         let is_gone = |agent: &Agent| agent.host.is_lost() && now - agent.heard > REPLACE_AFTER;
         let Some(primary) = self.shard().primary else {
             return;

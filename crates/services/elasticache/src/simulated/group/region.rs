@@ -19,7 +19,7 @@ use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
 
 pub(super) const SHARD: ShardNumber = ShardNumber(1);
 /// Most steps between two looks of an agent.
-const LOOK_MAX: u64 = 5;
+const POLL_MAX: u64 = 5;
 /// How long a primary takes to restart, and be replaced.
 const QUIET: u64 = 50;
 
@@ -90,7 +90,8 @@ impl Region {
             ),
         };
         let servers: Vec<String> = self.servers.iter().map(short).collect();
-        let (ms, primary) = (self.now * STEP_MS, self.shard().primary.map(|n| n.0 - 1));
+        let ms = self.now * STEP_MS;
+        let primary = self.shard().primary.map(|n| n.0 - 1);
         self.ledger.story.push(format!(
             "{ms:>7} {what:<50} primary {primary:?}: {}",
             servers.join(" | ")
@@ -114,7 +115,7 @@ impl Region {
         let keeps = |other: usize| {
             let data = &self.servers[other];
             let has = |write: &u32| data.log.contains(write);
-            let noticed = self.now - data.whole_since.unwrap_or(self.now) > LOOK_MAX;
+            let noticed = self.now - data.whole_since.unwrap_or(self.now) > POLL_MAX;
             let leads = self.leads_alone(other);
             let follows = data.linked && data.follows.is_some_and(|to| self.leads_alone(to));
             reached[other]
@@ -185,7 +186,8 @@ impl Region {
 
     /// A user's `TestFailover`, which waits until every member that is there is well.
     fn ask_for_failover(&mut self) {
-        let (now, reports) = (self.clock(), self.reports());
+        let now = self.clock();
+        let reports = self.reports();
         let is_alive = |member: usize| self.now - self.agents[member].heard <= LEASE;
         let sight = |member: usize| {
             let at = MemberNumber(number(member));
@@ -228,7 +230,7 @@ impl Region {
             // Its agent notices that at once, and says so.
             let epoch = self.shard().epoch;
             let agent = &mut self.agents[member];
-            agent.next_look = self.now;
+            agent.next_poll = self.now;
             agent.report(EngineState::Down, epoch, &self.servers[member], self.now);
         }
     }
@@ -291,14 +293,14 @@ impl World for Region {
                 data.disk = data.log.clone();
             }
             let agent = &mut self.agents[member];
-            if agent.host.has_power() && self.now >= agent.next_look {
-                agent.next_look = self.now + self.rng.random_range(1..=LOOK_MAX);
+            if agent.host.has_power() && self.now >= agent.next_poll {
+                agent.next_poll = self.now + self.rng.random_range(1..=POLL_MAX);
                 let has_catalog = is_reached && quorum;
                 if has_catalog && self.rng.random_ratio(7, 10) {
                     agent.seen = self.cache.clone();
                 }
                 self.keep_sentinel(member, has_catalog);
-                self.look(member, has_catalog);
+                self.poll(member, has_catalog);
             }
             if is_reached {
                 self.agents[member].heard = self.now;

@@ -135,7 +135,8 @@ impl Watch {
 
     /// Takes in what a server says of itself.
     fn ask(&mut self, member: usize, servers: &[Data], now: u64) {
-        let (known, data) = (&mut self.known[member], &servers[member]);
+        let known = &mut self.known[member];
+        let data = &servers[member];
         known.heard = now;
         if now - known.told < INFO_PERIOD {
             return;
@@ -215,7 +216,8 @@ pub(super) fn step(
             .filter(|other| *other != own && meets(*other) && all[*other].runs)
             .collect();
         if let Some(failover) = elect(all, own, &others, &mut watch, now, rng) {
-            let (promoted, epoch) = (failover.promoted, failover.epoch);
+            let promoted = failover.promoted;
+            let epoch = failover.epoch;
             told = Some(format!("Sentinel {own} promotes {promoted} in {epoch}"));
             servers[promoted].turn(None);
             watch.failover = Some(failover);

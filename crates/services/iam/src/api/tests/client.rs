@@ -156,9 +156,9 @@ impl Client {
     /// The decision on another service's action. The error is the refusal's sentence.
     pub(super) fn may(&self, action: &str, resource: &str) -> Result<(), String> {
         let key = self.caller().unwrap().key;
-        let judged = key
-            .rights
-            .judge(&Need::new(action, resource), &Circumstances::default());
-        judged.map_err(|denial| denial.to_string())
+        let evaluated = key
+            .permissions
+            .evaluate(&Need::new(action, resource), &Circumstances::default());
+        evaluated.map_err(|denial| denial.to_string())
     }
 }

@@ -178,7 +178,7 @@ async fn a_chain_of_roles_keeps_only_transitive_tags_and_the_source_identity() {
         .issue("AssumeRole", &asked(&more))
         .await;
     let second = first.issue("AssumeRole", &asked(&[])).await;
-    let keys = Value::from_iter(second.caller().unwrap().key.rights.keys.clone());
+    let keys = Value::from_iter(second.caller().unwrap().key.permissions.keys.clone());
     assert_eq!(keys["aws:PrincipalTag/Team"], "red");
     assert_eq!(keys["aws:SourceIdentity"], "ada");
     assert!(keys["aws:PrincipalTag/shift"].is_null());

@@ -9,7 +9,8 @@ use crate::Enforcement::Enforce;
 async fn permissions_follow_groups_and_default_versions_at_once() {
     let root = administrator(Enforce).await;
     let user = root.user("app", allow("kms:*")).await;
-    let (lists, nothing) = (policy(allow("dynamodb:List*")), policy(deny("*")));
+    let lists = policy(allow("dynamodb:List*"));
+    let nothing = policy(deny("*"));
     let arn = ("PolicyArn", "arn:aws:iam::123456789012:policy/lists");
     let group = ("GroupName", "staff");
     #[rustfmt::skip]
@@ -115,7 +116,7 @@ async fn a_policy_that_cannot_be_judged_is_not_stored() {
     let when = |condition| with(deny("*"), "Condition", condition);
     #[rustfmt::skip]
     let cases = [
-        (when(json!({"StringEquals": {"rds:Mood": "x"}})), "cannot judge the condition key rds:Mood"),
+        (when(json!({"StringEquals": {"rds:Mood": "x"}})), "cannot evaluate the condition key rds:Mood"),
         (when(json!({"StringSounds": {"aws:username": "x"}})), "StringSounds"),
         (when(json!({"IpAddress": {"aws:SourceIp": "home"}})), "cannot take the value"),
         (with(allow("*"), "Conditions", json!("x")), "Conditions"),

@@ -12,7 +12,8 @@ fn bytes(member: &Value) -> Vec<u8> {
 #[test]
 fn a_ciphertext_opens_only_whole_with_its_key_and_its_context() {
     let kms = Kms::new();
-    let (key, other) = (kms.key(), kms.key());
+    let key = kms.key();
+    let other = kms.key();
     let plaintext = BASE64_STANDARD.encode("marker".repeat(682));
     let context = json!({"tenant": "é", "purpose": "test"});
     let asked = json!({"KeyId": key, "Plaintext": plaintext, "EncryptionContext": context});

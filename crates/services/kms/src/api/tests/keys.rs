@@ -142,7 +142,8 @@ fn a_resource_binds_to_the_arn_of_a_usable_key_or_to_a_foreign_name() {
 #[test]
 fn a_key_has_four_names_and_an_alias_can_move() {
     let kms = Kms::new();
-    let (key, other) = (kms.key(), kms.key());
+    let key = kms.key();
+    let other = kms.key();
     kms.alias("alias/a/b", &key);
     let listed = kms.ok("ListAliases", &json!({"KeyId": key}));
     assert!(listed["Aliases"][1].is_null());

@@ -3,4 +3,4 @@
 mod client;
 mod encryption;
 mod keys;
-mod rights;
+mod permissions;

@@ -78,11 +78,13 @@ impl AgentHost {
 }
 
 pub(in crate::agent) fn route(host: &Arc<AgentHost>, router: &mut Router) {
-    let (own, snapshots) = (host.clone(), Snapshots::default());
+    let own = host.clone();
+    let snapshots = Snapshots::default();
     router.on(
         METHOD,
         move |_: Requester, (member, request): (String, Request)| {
-            let (host, snapshots) = (own.clone(), snapshots.clone());
+            let host = own.clone();
+            let snapshots = snapshots.clone();
             async move {
                 answer(&host, snapshots, &member, request)
                     .await
@@ -99,8 +101,10 @@ async fn answer(
     member: &str,
     request: Request,
 ) -> Result<Option<String>, StepError> {
-    let (server, began) = (host.running_server(member)?, Instant::now());
-    let (server, done) = (server.cutover(), Some(String::new()));
+    let server = host.running_server(member)?;
+    let began = Instant::now();
+    let server = server.cutover();
+    let done = Some(String::new());
     Ok(match request {
         Request::Position => Some(server.position().await?.0),
         Request::ExcludeClients => server.exclude_clients().await?.then(String::new),
@@ -114,10 +118,8 @@ async fn answer(
             done
         }
         Request::Snapshot(table) => {
-            let (ticket, pending) = (
-                rand::random::<u64>().to_string(),
-                server.snapshot(&table).await?,
-            );
+            let ticket = rand::random::<u64>().to_string();
+            let pending = server.snapshot(&table).await?;
             snapshots
                 .lock()
                 .expect("no holder panics")

@@ -102,7 +102,8 @@ impl Comparison<'_> {
         if hold.is_some_and(|(_hold, began)| began.elapsed() > HOLD_MAX) {
             return Ok(None);
         }
-        let (own, ticket) = (own?, ticket?.unwrap_or_default());
+        let own = own?;
+        let ticket = ticket?.unwrap_or_default();
         self.is_scanning.store(true, Ordering::Relaxed);
         let (blue, green) = tokio::try_join!(
             async { Ok(own.await?) },

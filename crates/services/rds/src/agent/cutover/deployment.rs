@@ -168,7 +168,8 @@ impl Task {
         blue: &Side,
         sides: Comparison<'_>,
     ) -> Result<Option<String>, StepError> {
-        let (server, master) = (sides.blue, blue.master().0);
+        let server = sides.blue;
+        let master = blue.master().0;
         match self.duty.stage {
             Stage::Publishing => {
                 // A restored database may have the leftovers of its source's deployment.

@@ -56,7 +56,8 @@ async fn perform(host: Arc<AgentHost>, (duty, writer): (Duty, Writer)) {
 }
 
 fn duties(host: &AgentHost) -> Result<Vec<(Duty, Writer)>, CatalogError> {
-    let (view, mut due) = (host.catalog.view(), Vec::new());
+    let view = host.catalog.view();
+    let mut due = Vec::new();
     let mut add = |duty, side: Option<&Side>| {
         due.extend(
             side.and_then(Side::writer)

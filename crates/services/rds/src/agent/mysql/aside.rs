@@ -5,8 +5,8 @@ use quorate_mysql::{
     MysqlConfig, MysqlPaths, MysqlRole, MysqlServer, MysqlUpgrade, Pair, PasswordHash, server_id,
 };
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::starts::limits;
 use crate::model::{Instance, MajorUpgrade};
@@ -14,11 +14,13 @@ use crate::model::{Instance, MajorUpgrade};
 impl Member {
     pub(crate) fn aside_mysql(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
     ) -> Result<(MysqlServer, MysqlConfig), StepError> {
-        let host = self.host.mysql(&look.instance().settings.engine_version)?;
-        let mut parameters = look.wanted()?.settings;
+        let host = self
+            .host
+            .mysql(&assignment.instance().settings.engine_version)?;
+        let mut parameters = assignment.wanted()?.settings;
         // Nothing of a user's runs on such a copy.
         parameters.insert(String::from("event_scheduler"), String::from("OFF"));
         let config = MysqlConfig {
@@ -37,7 +39,7 @@ impl Member {
             token_desk: self.host.token_desk(&self.resource_id),
         };
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;
-        let server = MysqlServer::new(host, paths, limits(look.instance()));
+        let server = MysqlServer::new(host, paths, limits(assignment.instance()));
         Ok((server, config))
     }
 

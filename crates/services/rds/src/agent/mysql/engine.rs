@@ -15,12 +15,12 @@ use quorate_mysql::{
     last_transaction, log_ends_before,
 };
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::engine::{InstanceEngine, InstanceServer};
 use crate::agent::host::AgentHost;
 use crate::agent::laid_log::Layout;
 use crate::agent::log_check::{LogEnd, read_log};
-use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::mysql::snapshot::MysqlSource;
 use crate::agent::snapshot::SnapshotError;
@@ -53,19 +53,27 @@ impl InstanceEngine for Mysql {
             .map_err(|error| error.to_string())
     }
 
-    async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        member.make_mysql_files(look).await
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        member.make_mysql_files(assignment).await
     }
 
-    async fn waits_from_start(&self, _member: &Member, _look: &Look) -> Result<bool, StepError> {
+    async fn waits_from_start(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<bool, StepError> {
         Ok(true)
     }
 
-    async fn log_end(&self, member: &Member, look: &Look) -> Result<Option<LogEnd>, StepError> {
-        let Some(primary) = &look.instance().topology.primary else {
+    async fn log_end(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<LogEnd>, StepError> {
+        let Some(primary) = &assignment.instance().topology.primary else {
             return Ok(None);
         };
-        let primary_id = member.mysql_server_id(look, primary);
+        let primary_id = member.mysql_server_id(assignment, primary);
         let data = member.mysql_paths()?.data();
         Ok(Some(LogEnd(
             read_log(move || last_transaction(&data, primary_id)).await?,
@@ -75,10 +83,10 @@ impl InstanceEngine for Mysql {
     async fn ends_before(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         archived: &LogPlace,
     ) -> Result<bool, StepError> {
-        let own = look.instance().copy_name(&member.host.config.node);
+        let own = assignment.instance().copy_name(&member.host.config.node);
         match archived {
             LogPlace::Mariadb(place) if own.as_ref() == Some(&place.copy) => {
                 Ok(log_ends_before(&member.mysql_paths()?.data(), place)?)
@@ -90,64 +98,70 @@ impl InstanceEngine for Mysql {
     async fn launch(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         start: &Start,
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError> {
-        member.launch_mysql(look, start, without).await
+        member.launch_mysql(assignment, start, without).await
     }
 
     async fn copy(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError> {
-        member.seed(look, from).await
+        member.seed(assignment, from).await
     }
 
     async fn realign(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         _facts: &MemberFacts,
         to: &UpstreamFacts,
     ) -> Result<(), StepError> {
-        member.return_to(look, to).await
+        member.return_to(assignment, to).await
     }
 
     async fn watch_unstarted(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        member.watch_mysql_stream(look, facts, false, true).await
+        member
+            .watch_mysql_stream(assignment, facts, false, true)
+            .await
     }
 
     async fn prepare_copy(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
     ) -> Result<(), StepError> {
-        Ok(member.aside_mysql(look, place)?.0.prepare_copy().await?)
+        Ok(member
+            .aside_mysql(assignment, place)?
+            .0
+            .prepare_copy()
+            .await?)
     }
 
     async fn replay(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         log: &RestoreLog,
         sums: Option<&mut Checksums>,
     ) -> Result<(), StepError> {
         let folder = place.root().join("binlog");
         let legs = member
-            .lay_log(look, place, log, Layout::Binlog(&folder))
+            .lay_log(assignment, place, log, Layout::Binlog(&folder))
             .await?
             .legs;
-        let (server, config) = member.aside_mysql(look, place)?;
+        let (server, config) = member.aside_mysql(assignment, place)?;
         let password = admin_password();
         Ok(match sums {
             Some(sums) => {
@@ -159,15 +173,15 @@ impl InstanceEngine for Mysql {
         }?)
     }
 
-    async fn look_through(
+    async fn scan_through(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         sums: &Checksums,
     ) -> Result<Comparison, StepError> {
         member.prepare_place(place)?;
-        let (server, config) = member.aside_mysql(look, place)?;
+        let (server, config) = member.aside_mysql(assignment, place)?;
         let running = server.launch(config, &admin_password()).await?;
         running.wait_ready(START_TIMEOUT).await?;
         let comparison = running.compare(sums).await?;
@@ -179,42 +193,56 @@ impl InstanceEngine for Mysql {
 
 #[async_trait]
 impl InstanceServer for RunningMysql {
-    async fn make_accounts(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        member.make_mysql_accounts(look, self).await
+    async fn make_accounts(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        member.make_mysql_accounts(assignment, self).await
     }
 
-    async fn renew_roles(&self, _member: &Member, _look: &Look) -> Result<(), StepError> {
+    async fn renew_roles(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<(), StepError> {
         Ok(())
     }
 
-    async fn admit_followers(&self, _member: &Member, _look: &Look) -> Result<(), StepError> {
+    async fn admit_followers(
+        &self,
+        _member: &Member,
+        _assignment: &Assignment,
+    ) -> Result<(), StepError> {
         Ok(())
     }
 
     async fn lead_round(
         self: Arc<Self>,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
     ) -> Result<Progress, StepError> {
-        member.keep_mysql(look, &self).await
+        member.keep_mysql(assignment, &self).await
     }
 
     async fn follow_round(
         self: Arc<Self>,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        member.supervise_mysql_follower(look, facts, &self).await
+        member
+            .supervise_mysql_follower(assignment, facts, &self)
+            .await
     }
 
     async fn take_over(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<(), StepError> {
-        member.promote_mysql(look, facts, self).await
+        member.promote_mysql(assignment, facts, self).await
     }
 
     fn streams_snapshot(
@@ -230,21 +258,23 @@ impl InstanceServer for RunningMysql {
     async fn snapshot_source(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: Wanted<'_>,
     ) -> Result<Box<dyn Source>, SnapshotError> {
-        Ok(Box::new(MysqlSource::new(member, look, self, &wanted)?))
+        Ok(Box::new(MysqlSource::new(
+            member, assignment, self, &wanted,
+        )?))
     }
 
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, StepError> {
         Ok(Arc::new(MysqlUpgradeTool {
-            tool: member.later_mysql(look.instance(), wanted, place)?,
+            tool: member.later_mysql(assignment.instance(), wanted, place)?,
             server: self,
         }))
     }

@@ -12,14 +12,14 @@ use quorate_mysql::{
     keep_own_accounts, resume_receiving, stand_alone, undo_unanswered,
 };
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::sync::SyncWatch;
-use crate::catalogue::Program;
 use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::decide::stream::STREAM_TIMEOUT;
 use crate::model::{EngineState, EventCategory, MemberReport, MemberState, Order, Takeover};
+use crate::offerings::Program;
 
 /// MariaDB's code for a place in the log that the source does not have, or not any more.
 const NOT_THERE: u32 = 1236;
@@ -31,23 +31,23 @@ impl Member {
     /// beyond that its primary refuses (see `watch_mysql_stream`).
     pub(super) async fn return_to(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         to: &UpstreamFacts,
     ) -> Result<(), StepError> {
         self.end_engine(StopMode::Fast).await;
-        if look.instance().program() == Program::Mysql
+        if assignment.instance().program() == Program::Mysql
             && let Err(error) = undo_unanswered(&self.mysql_paths()?, to.address).await
         {
             // It is made anew then, if it has anything to undo.
-            tracing::warn!(instance = %look.id(), %error, "unacknowledged transactions could not be discarded: the server starts with its whole log");
+            tracing::warn!(instance = %assignment.id(), %error, "unacknowledged transactions could not be discarded: the server starts with its whole log");
         }
-        match self.start_follower(look, Some(to.clone())).await {
+        match self.start_follower(assignment, Some(to.clone())).await {
             Err(StepError::Engine(error @ EngineError::ExitedEarly { .. })) => {
                 // Only rows can be undone. The primary has all that anybody was told of.
-                tracing::warn!(instance = %look.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
+                tracing::warn!(instance = %assignment.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
                 Ok(self.paths.remove_data()?)
             }
-            Ok(()) => Ok(self.mark(look, &to.lineage, MemberRole::Standby)?),
+            Ok(()) => Ok(self.mark(assignment, &to.lineage, MemberRole::Standby)?),
             Err(error) => Err(error),
         }
     }
@@ -55,17 +55,17 @@ impl Member {
     /// One round: follow the right source, with the right parameters, and say how far behind.
     pub(super) async fn supervise_mysql_follower(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         server: &Arc<RunningMysql>,
     ) -> Result<Progress, StepError> {
-        self.note_address(look, server.config().await.listen)
+        self.note_address(assignment, server.config().await.listen)
             .await?;
         let is_replica = facts.is_replica;
         if is_replica {
             server.allow_pausing().await?;
             // Replicas of its own begin with what it has. It may stand still for that, and answer nothing.
-            self.keep_snapshots(look).await?;
+            self.keep_snapshots(assignment).await?;
             if self.taking.is_some() {
                 return Ok(Progress::Steady);
             }
@@ -73,18 +73,18 @@ impl Member {
         let state = keep_applying(server).await?;
 
         let is_stopped = state.is_some_and(|state| state.is_stopped);
-        let is_paused = is_replica && self.record_pause(look, is_stopped).await?;
-        self.watch_data(look).await;
-        self.storage_full = self.follower_lacks_room(facts);
+        let is_paused = is_replica && self.record_pause(assignment, is_stopped).await?;
+        self.watch_data(assignment).await;
+        self.storage_full = self.follower_lacks_space(facts);
         // After the state was read: a standby that has applied everything is not ready before this has been looked at.
-        let renewal = self.reason_to_renew(look, server, is_replica).await?;
+        let renewal = self.reason_to_renew(assignment, server, is_replica).await?;
         let differs = renewal.is_some();
         let mut takeover = self
-            .watch_takeover(look, state.filter(|_| !is_replica))
+            .watch_takeover(assignment, state.filter(|_| !is_replica))
             .await?;
         takeover.waits |= differs;
         if !is_replica {
-            takeover.waits |= self.keep_mirror(look, server).await?;
+            takeover.waits |= self.keep_mirror(assignment, server).await?;
         }
         let wait = match state {
             Some(state) if is_replica => state.wait(server).await?,
@@ -109,7 +109,7 @@ impl Member {
         });
         if let Some(upstream) = &facts.upstream
             && !is_paused
-            && self.keep_source(look, server, upstream).await?
+            && self.keep_source(assignment, server, upstream).await?
         {
             return Ok(Progress::Done);
         }
@@ -118,12 +118,13 @@ impl Member {
         {
             // Nobody may count on what it receives: it answers no more, and the primary goes on without it.
             apply_received(server).await?;
-            self.report_stopped_applier(look, code).await?;
+            self.report_stopped_applier(assignment, code).await?;
         }
-        self.set_state(look, MemberState::Running, None).await?;
+        self.set_state(assignment, MemberState::Running, None)
+            .await?;
         if !is_replica {
-            self.give_mysql_parameters(look, server).await?;
-        } else if self.maintain_replica(look, server, is_paused).await? {
+            self.give_mysql_parameters(assignment, server).await?;
+        } else if self.maintain_replica(assignment, server, is_paused).await? {
             return Ok(Progress::Done);
         }
         keep_own_accounts(server, None).await?;
@@ -134,23 +135,28 @@ impl Member {
             return Ok(Progress::Steady);
         }
         if let Some(upstream) = facts.upstream.as_ref().filter(|_| differs) {
-            return self.seed(look, upstream).await;
+            return self.seed(assignment, upstream).await;
         }
-        self.keep_receiving(look, facts, server, state).await
+        self.keep_receiving(assignment, facts, server, state).await
     }
 
     /// Whether a user has paused this replica. The catalog is told, for the API's status.
-    async fn record_pause(&self, look: &Look, is_stopped: bool) -> Result<bool, StepError> {
+    async fn record_pause(
+        &self,
+        assignment: &Assignment,
+        is_stopped: bool,
+    ) -> Result<bool, StepError> {
         let was_started = self
             .engine
             .as_ref()
             .is_some_and(|engine| engine.follows.is_some());
         let is_paused = was_started && is_stopped;
-        if is_paused != look.instance().is_replication_paused {
-            look.change(&self.host, None, |instance| {
-                instance.is_replication_paused = is_paused
-            })
-            .await?;
+        if is_paused != assignment.instance().is_replication_paused {
+            assignment
+                .change(&self.host, None, |instance| {
+                    instance.is_replication_paused = is_paused
+                })
+                .await?;
         }
         Ok(is_paused)
     }
@@ -158,18 +164,18 @@ impl Member {
     /// Keeps a read replica's version and settings as its record says. True if that took a step which ends the round.
     async fn maintain_replica(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningMysql>,
         is_paused: bool,
     ) -> Result<bool, StepError> {
-        if self.open_replica(look).await?
-            || self.keep_version(look).await?
-            || self.keep_upgrade(look, server.clone()).await?
-            || self.keep_mysql_parameters(look, server).await?
+        if self.open_replica(assignment).await?
+            || self.keep_version(assignment).await?
+            || self.keep_upgrade(assignment, server.clone()).await?
+            || self.keep_mysql_parameters(assignment, server).await?
         {
             return Ok(true);
         }
-        self.keep_audit(look, server).await?;
+        self.keep_audit(assignment, server).await?;
         if !is_paused {
             keep_configuration(server).await?;
         }
@@ -179,21 +185,21 @@ impl Member {
     /// Why a follower's data is not its source's, if it is not.
     async fn reason_to_renew(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
         is_replica: bool,
     ) -> Result<Option<&'static str>, StepError> {
         if differs_from_source(server).await? {
             return Ok(Some(UNREPEATABLE));
         }
-        let is_suspect = !is_replica && self.has_suspect_log(look)?;
+        let is_suspect = !is_replica && self.has_suspect_log(assignment)?;
         Ok(is_suspect.then_some("the log that it applied does not give the primary's data"))
     }
 
     /// Has a follower without a stream reconnect, or begin anew where that cannot help.
     async fn keep_receiving(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         server: &RunningMysql,
         state: Option<FollowState>,
@@ -203,7 +209,7 @@ impl Member {
         if matches!(trouble, Some(Trouble::Receiving(code)) if code != NOT_THERE) {
             let (_, silent_for) =
                 self.stream
-                    .look(streaming, facts.upstream.is_some(), Instant::now());
+                    .poll(streaming, facts.upstream.is_some(), Instant::now());
             if silent_for >= STREAM_TIMEOUT {
                 resume_receiving(server).await?;
                 self.stream.started();
@@ -213,29 +219,30 @@ impl Member {
             trouble,
             Some(Trouble::Applying(_) | Trouble::Receiving(NOT_THERE))
         );
-        self.watch_mysql_stream(look, facts, streaming, is_hopeless)
+        self.watch_mysql_stream(assignment, facts, streaming, is_hopeless)
             .await
     }
 
     /// How soon a standby could serve. Its users are told when that comes to be long.
     async fn watch_takeover(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         state: Option<FollowState>,
     ) -> Result<Takeover, StepError> {
         let Some(state) = state else {
             return Ok(Takeover::default());
         };
         let is_ordered = matches!(
-            look.instance().order,
+            assignment.instance().order,
             Some(Order::RebootWithFailover | Order::HandOver)
         );
         let behind_s = state.seconds.filter(|_| !state.caught_up);
-        let takeover = self.backlog.look(behind_s, is_ordered, Instant::now());
+        let takeover = self.backlog.poll(behind_s, is_ordered, Instant::now());
         if takeover.is_slow && !self.report.takeover.is_slow {
             let message = "The standby has all commits, but is far behind in applying them: a planned failover waits for it, and \
                            after a failure clients would. Large changes of tables without a primary key are the usual cause";
-            look.tell(&self.host, message, EventCategory::Notification)
+            assignment
+                .tell(&self.host, message, EventCategory::Notification)
                 .await?;
         }
         Ok(takeover)
@@ -244,14 +251,18 @@ impl Member {
     /// Has the server follow its source where that is now. True while something is left to do for that.
     async fn keep_source(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
         upstream: &UpstreamFacts,
     ) -> Result<bool, StepError> {
         let own = &self.host.config.node;
-        let standby = look.instance().topology.standby();
-        let copy =
-            standby.and_then(|(node, _)| look.instance().copy_name(node).filter(|_| node == own));
+        let standby = assignment.instance().topology.standby();
+        let copy = standby.and_then(|(node, _)| {
+            assignment
+                .instance()
+                .copy_name(node)
+                .filter(|_| node == own)
+        });
         let source = match copy {
             Some(copy) => Source::of_standby(upstream.address, &copy),
             None => Source::new(upstream.address),
@@ -265,7 +276,7 @@ impl Member {
         // The stops below are not a user's pause.
         engine.follows = None;
         if apply_received(server).await? {
-            if look.instance().topology.is_promotable(own)
+            if assignment.instance().topology.is_promotable(own)
                 && cannot_apply(follow_state(server).await?)
             {
                 // To follow anew would forget what it has answered for. Its primary gives it up first.
@@ -281,7 +292,7 @@ impl Member {
     /// Has a follower begin anew that cannot go on from where it is. Its copy stays until the source has given another.
     pub(super) async fn watch_mysql_stream(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         streaming: bool,
         is_hopeless: bool,
@@ -289,18 +300,18 @@ impl Member {
         let upstream = facts.upstream.as_ref();
         let (streams, silent_for) = self
             .stream
-            .look(streaming, upstream.is_some(), Instant::now());
+            .poll(streaming, upstream.is_some(), Instant::now());
         let Some(upstream) = upstream.filter(|_| !streams) else {
             return Ok(Progress::Steady);
         };
         if is_hopeless
             && silent_for >= STREAM_TIMEOUT
-            && !look
+            && !assignment
                 .instance()
                 .topology
                 .is_promotable(&self.host.config.node)
         {
-            return self.seed(look, upstream).await;
+            return self.seed(assignment, upstream).await;
         }
         Ok(Progress::Waiting)
     }
@@ -308,7 +319,7 @@ impl Member {
     /// Has a follower apply what it received, and lead.
     pub(super) async fn promote_mysql(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         server: &RunningMysql,
     ) -> Result<(), StepError> {
@@ -320,14 +331,14 @@ impl Member {
             let why = "it cannot apply what it has received: see its log";
             return Err(StepError::Host(why.to_owned()));
         }
-        let mirror = self.complete_mirror(look, server).await;
+        let mirror = self.complete_mirror(assignment, server).await;
         stand_alone(server).await?;
         if let Some(mirror) = mirror {
-            return self.take_mirror_over(look, server, mirror).await;
+            return self.take_mirror_over(assignment, server, mirror).await;
         }
         server.lead().await?;
-        self.know_data(look).await;
-        self.keep_mysql_writes(look, server).await?;
+        self.know_data(assignment).await;
+        self.keep_mysql_writes(assignment, server).await?;
         if let Some(engine) = self.engine.as_mut() {
             engine.leads = true;
             engine.follows = None;
@@ -335,7 +346,7 @@ impl Member {
         self.sync = SyncWatch::default();
         // Accounts came with the copy.
         self.bootstrapped = true;
-        Ok(self.mark(look, &facts.own, MemberRole::Primary)?)
+        Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
     }
 }
 

@@ -7,8 +7,8 @@ use quorate_mysql::{MysqlHost, MysqlInstall, RunningMysql};
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::versions::{choose, looked_at};
-use crate::catalogue::Program;
+use crate::agent::versions::{choose, polled_at};
+use crate::offerings::Program;
 
 impl AgentHost {
     /// MySQL's or MariaDB's programs for data that this version ran, with whom and what they run under.
@@ -38,7 +38,7 @@ impl AgentHost {
     pub async fn mysql_now(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
         let host = self.mysql(engine_version)?;
         let old = host.install.clone();
-        let present = [looked_at(move || MysqlInstall::look_again(&old)).await?];
+        let present = [polled_at(move || MysqlInstall::poll_again(&old)).await?];
         let program = Program::of_version(engine_version);
         let install = choose(program, engine_version, &present, |install| {
             install.version.to_string()

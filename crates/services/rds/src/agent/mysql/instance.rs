@@ -16,21 +16,21 @@ use quorate_mysql::{
 use quorate_region::EngineIssuer;
 
 use crate::agent::archiver::is_archived;
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::fence::deadline;
-use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::starts::{START_TIMEOUT, Start, limits};
 use crate::agent::versions::TakenVersion;
-use crate::catalogue::{AuditSetting, Program, audit_settings};
 use crate::decide::member::CopyFacts;
 use crate::model::{EventCategory, Role};
+use crate::offerings::{AuditSetting, Program, audit_settings};
 
 /// Time between two comparisons of the binary logs with the free storage.
 const CHECK_LOGS_EVERY: Duration = Duration::from_secs(2);
 
-fn first_accounts(look: &Look) -> Result<Bootstrap, EngineError> {
-    let settings = &look.instance().settings;
+fn first_accounts(assignment: &Assignment) -> Result<Bootstrap, EngineError> {
+    let settings = &assignment.instance().settings;
     Ok(Bootstrap {
         master_user: settings.master_username.clone(),
         master_hash: PasswordHash::parse(settings.master_verifier.expose())?,
@@ -45,34 +45,36 @@ impl Member {
     }
 
     /// Makes an empty database.
-    pub(super) async fn make_mysql_files(&self, look: &Look) -> Result<(), StepError> {
+    pub(super) async fn make_mysql_files(&self, assignment: &Assignment) -> Result<(), StepError> {
         let paths = self.mysql_paths()?;
         self.host.account.make_private_dir(&paths.data())?;
-        let host = self.host.mysql(&look.instance().settings.engine_version)?;
-        let settings = look.wanted()?.settings;
+        let host = self
+            .host
+            .mysql(&assignment.instance().settings.engine_version)?;
+        let settings = assignment.wanted()?.settings;
         let lower_case = settings.get("lower_case_table_names").map(String::as_str);
         Ok(install_in_place(&host, &paths, lower_case).await?)
     }
 
     pub(super) async fn launch_mysql(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         start: &Start,
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError> {
-        let recorded = &look.instance().settings.engine_version;
+        let recorded = &assignment.instance().settings.engine_version;
         let host: MysqlHost = self.host.mysql_now(recorded).await?;
         let version = TakenVersion::new(recorded, &host.install.version.to_string());
         let follows = start.upstream.as_ref();
         let config = MysqlConfig {
             listen: start.listen,
-            server_id: self.mysql_server_id(look, &self.host.config.node),
-            parameters: look.wanted_without(without)?.settings,
+            server_id: self.mysql_server_id(assignment, &self.host.config.node),
+            parameters: assignment.wanted_without(without)?.settings,
             role: MysqlRole::Writer {
                 doublewrite: true,
                 in_order: false,
                 replicates: follows.is_some(),
-                pair: self.pair(look, start)?,
+                pair: self.pair(assignment, start)?,
             },
             // The first round tells it again, and who may write all the same.
             reads_only: self.data.reads_only(),
@@ -80,15 +82,15 @@ impl Member {
             token_desk: self.host.token_desk(&self.resource_id),
         };
         let paths = self.mysql_paths()?;
-        let server = MysqlServer::new(host, paths, limits(look.instance()));
+        let server = MysqlServer::new(host, paths, limits(assignment.instance()));
         let running = server.launch(config, &admin_password()).await?;
         let lease = &self.host.lease;
         let until = start.fenced.then(|| deadline(*lease.watch().borrow()));
         running.process().set_lease(until);
         let server = Arc::new(running);
-        let digest = look.wanted()?.digest();
+        let digest = assignment.wanted()?.digest();
         let leads = follows.is_none();
-        let class = &look.instance().settings.class;
+        let class = &assignment.instance().settings.class;
         let engine = Engine::new(server, leads, digest, version, class, start.fenced, self);
         if let Err(e) = engine.server.wait_ready(START_TIMEOUT).await {
             engine.server.process().kill().await;
@@ -98,8 +100,8 @@ impl Member {
     }
 
     /// The server's part beside a standby, or as one.
-    fn pair(&self, look: &Look, start: &Start) -> Result<Pair, EngineError> {
-        let instance = look.instance();
+    fn pair(&self, assignment: &Assignment, start: &Start) -> Result<Pair, EngineError> {
+        let instance = assignment.instance();
         let topology = &instance.topology;
         Ok(match topology.role_of(&self.host.config.node) {
             Some(Role::Standby) => match self.copy(instance)? {
@@ -114,66 +116,67 @@ impl Member {
     }
 
     /// Each epoch has its own: a primary that was replaced would pass over what it once wrote itself, and had undone.
-    pub(super) fn mysql_server_id(&self, look: &Look, node: &NodeId) -> u32 {
-        let epoch = look.instance().topology.epoch;
+    pub(super) fn mysql_server_id(&self, assignment: &Assignment, node: &NodeId) -> u32 {
+        let epoch = assignment.instance().topology.epoch;
         server_id(&format!("{}/{node}/{epoch}", self.resource_id))
     }
 
     /// The accounts and the first database of a new instance. Can be run again.
     pub(super) async fn make_mysql_accounts(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<(), StepError> {
-        Ok(bootstrap(server, &first_accounts(look)?).await?)
+        Ok(bootstrap(server, &first_accounts(assignment)?).await?)
     }
 
     /// The rest of a supervision round of a primary: parameters and credentials as asked.
     pub(super) async fn keep_mysql(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningMysql>,
     ) -> Result<Progress, StepError> {
-        self.watch_data(look).await;
+        self.watch_data(assignment).await;
         self.storage_full = self.data.is_disk_full;
-        self.keep_archiving(look)?;
-        self.keep_summing(look)?;
-        self.tell_leading(look);
-        if self.keep_upgrade(look, server.clone()).await? {
+        self.keep_archiving(assignment)?;
+        self.keep_summing(assignment)?;
+        self.tell_leading(assignment);
+        if self.keep_upgrade(assignment, server.clone()).await? {
             return Ok(Progress::Done);
         }
-        if self.keep_mysql_in_step(look, server).await? {
+        if self.keep_mysql_in_step(assignment, server).await? {
             return Ok(Progress::Done);
         }
-        if keep_own_accounts(server, Some(&first_accounts(look)?)).await? {
+        if keep_own_accounts(server, Some(&first_accounts(assignment)?)).await? {
             let message = "The accounts that Quorate needs in the database were removed or changed, and have been restored";
-            look.tell(&self.host, message, EventCategory::Notification)
+            assignment
+                .tell(&self.host, message, EventCategory::Notification)
                 .await?;
         }
-        if self.keep_mysql_writes(look, server).await?
-            || self.keep_mysql_parameters(look, server).await?
+        if self.keep_mysql_writes(assignment, server).await?
+            || self.keep_mysql_parameters(assignment, server).await?
         {
             return Ok(Progress::Done);
         }
-        if self.keep_password(look, server.as_ref()).await? {
+        if self.keep_password(assignment, server.as_ref()).await? {
             return Ok(Progress::Done);
         }
-        self.keep_audit(look, server).await?;
+        self.keep_audit(assignment, server).await?;
         keep_configuration(server).await?;
         keep_logs(server, self.archived_until()?).await?;
         keep_external_source(server, &self.resource_id).await?;
-        let has_copies =
-            !look.replicas.is_empty() || look.instance().topology.followers().next().is_some();
+        let has_copies = !assignment.replicas.is_empty()
+            || assignment.instance().topology.followers().next().is_some();
         // A restore applies the log as a follower does.
-        if has_copies || is_archived(look.instance()) {
+        if has_copies || is_archived(assignment.instance()) {
             note_disabled_events(server).await?;
             // A failed round would delay the next look at the standby.
-            if let Err(error) = self.tell_caveats(look, server).await {
-                tracing::warn!(instance = %look.id(), %error, "the log was not checked for statements that copies apply differently");
+            if let Err(error) = self.tell_caveats(assignment, server).await {
+                tracing::warn!(instance = %assignment.id(), %error, "the log was not checked for statements that copies apply differently");
             }
         }
-        if !has_copies && let Err(error) = self.fit_binary_logs(look, server).await {
-            tracing::warn!(instance = %look.id(), %error, "binary logs were not fitted into the storage");
+        if !has_copies && let Err(error) = self.fit_binary_logs(assignment, server).await {
+            tracing::warn!(instance = %assignment.id(), %error, "binary logs were not fitted into the storage");
         }
         self.drop_mirror().await?;
         Ok(Progress::Steady)
@@ -182,7 +185,7 @@ impl Member {
     /// Removes binary logs that nobody needs before their hour is over, if they exceed the free storage.
     async fn fit_binary_logs(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<(), StepError> {
         let rests = self
@@ -195,13 +198,15 @@ impl Member {
         self.data.logs_checked_at = Some(Instant::now());
         let archived_until = self.archived_until()?;
         // A snapshot, or a chain of backups that is about to begin, may need any of them.
-        if self.taking.is_some() || (is_archived(look.instance()) && archived_until.is_none()) {
+        if self.taking.is_some() || (is_archived(assignment.instance()) && archived_until.is_none())
+        {
             return Ok(());
         }
         if purge_logs_beyond(server, free_bytes, archived_until).await? && !self.data.has_told_purge
         {
             let message = "Binary logs are removed early, because they exceed the free storage. Backups are not affected.";
-            look.tell(&self.host, message, EventCategory::Notification)
+            assignment
+                .tell(&self.host, message, EventCategory::Notification)
                 .await?;
             self.data.has_told_purge = true;
         }
@@ -211,7 +216,7 @@ impl Member {
     /// Has clients of a MySQL or MariaDB that leads read only, or write again. True when that is news.
     pub(crate) async fn keep_mysql_writes(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<bool, StepError> {
         let reads_only = self.data.reads_only();
@@ -225,7 +230,7 @@ impl Member {
         if !reads_only {
             server.allow_writes().await?;
         } else if !server
-            .stop_writes(&look.instance().settings.master_username)
+            .stop_writes(&assignment.instance().settings.master_username)
             .await?
         {
             return Ok(false);
@@ -235,14 +240,19 @@ impl Member {
     }
 
     /// Tells users of statements after which their copies differ, once for each kind while the server runs.
-    async fn tell_caveats(&mut self, look: &Look, server: &RunningMysql) -> Result<(), StepError> {
+    async fn tell_caveats(
+        &mut self,
+        assignment: &Assignment,
+        server: &RunningMysql,
+    ) -> Result<(), StepError> {
         for caveat in logged_caveats(server).await? {
             if self
                 .engine
                 .as_mut()
                 .is_some_and(|engine| engine.caveats.insert(caveat))
             {
-                look.tell(&self.host, &caveat.to_string(), EventCategory::Notification)
+                assignment
+                    .tell(&self.host, &caveat.to_string(), EventCategory::Notification)
                     .await?;
             }
         }
@@ -252,16 +262,16 @@ impl Member {
     /// Has the server log who asks what, as its option group says.
     pub(super) async fn keep_audit(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<(), StepError> {
         let Some(engine) = self.engine.as_mut() else {
             return Ok(());
         };
-        if engine.audit.as_ref() == Some(&look.audit) {
+        if engine.audit.as_ref() == Some(&assignment.audit) {
             return Ok(());
         }
-        let settings = look.audit.as_ref().map(|set| {
+        let settings = assignment.audit.as_ref().map(|set| {
             let known = audit_settings(Program::Mariadb).iter();
             let value = |known: &AuditSetting| {
                 let set = set.get(known.name).map_or(known.default, String::as_str);
@@ -270,28 +280,28 @@ impl Member {
             known.map(value).collect::<Vec<_>>()
         });
         set_audit(server, settings.as_deref()).await?;
-        engine.audit = Some(look.audit.clone());
+        engine.audit = Some(assignment.audit.clone());
         Ok(())
     }
 
     /// Gives the server the parameters that are asked for, if it was last given others. Whether the record now says so.
     pub(super) async fn keep_mysql_parameters(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<bool, StepError> {
-        let digest = self.give_mysql_parameters(look, server).await?;
-        self.note_parameters(look, digest, server.settings_taken().await)
+        let digest = self.give_mysql_parameters(assignment, server).await?;
+        self.note_parameters(assignment, digest, server.settings_taken().await)
             .await
     }
 
     /// Gives the server the parameters that are asked for, if it was last given others. Returns their digest.
     pub(super) async fn give_mysql_parameters(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<String, StepError> {
-        let wanted = look.wanted()?;
+        let wanted = assignment.wanted()?;
         let digest = wanted.digest();
         if let Some(engine) = self.engine.as_mut().filter(|e| e.digest != digest) {
             server.set_parameters(wanted.settings).await?;

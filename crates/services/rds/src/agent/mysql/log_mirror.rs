@@ -19,10 +19,10 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::leader::room_is_below;
-use crate::agent::look::Look;
+use crate::agent::leader::space_is_below;
 use crate::agent::member::Member;
 
 const SIZES_METHOD: &str = "rds.binlog-sizes";
@@ -30,7 +30,7 @@ const RANGE_METHOD: &str = "rds.binlog-range";
 const PULL_EVERY: Duration = Duration::from_millis(500);
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// The free disk space that a mirror leaves for the standby's data.
-const ROOM_BYTES_MIN: u64 = 512 << 20;
+const SPACE_BYTES_MIN: u64 = 512 << 20;
 
 /// The primary whose log is asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,8 +80,10 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
 }
 
 fn server_of(host: &AgentHost, primary: &Primary) -> Result<Arc<RunningMysql>, String> {
-    let look = Look::at(&host.catalog, &primary.resource_id).map_err(|e| e.to_string())?;
-    let leads = look.is_some_and(|look| look.instance().topology.epoch == primary.epoch);
+    let assignment =
+        Assignment::at(&host.catalog, &primary.resource_id).map_err(|e| e.to_string())?;
+    let leads =
+        assignment.is_some_and(|assignment| assignment.instance().topology.epoch == primary.epoch);
     host.mysql_server(&primary.resource_id)
         .filter(|_| leads)
         .ok_or_else(|| String::from("that primary does not run here"))
@@ -91,10 +93,10 @@ impl Member {
     /// Has a standby mirror its primary's log, or stop that. True while a planned failover should wait for the mirror.
     pub(super) async fn keep_mirror(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<bool, StepError> {
-        let topology = &look.instance().topology;
+        let topology = &assignment.instance().topology;
         let is_wanted = !self.storage_full && is_log_read_by_users(server).await?;
         let Some(node) = topology.primary.clone().filter(|_| is_wanted) else {
             self.drop_mirror().await?;
@@ -142,19 +144,19 @@ impl Member {
     /// The mirror of a standby that has applied all that it received; none where it has none that fits.
     pub(super) async fn complete_mirror(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Option<WholeMirror> {
         let mirror = self.mirroring.pull.take()?.end().await;
         let completed = mirror.complete(server).await;
-        let warn = |error| tracing::warn!(instance = %look.id(), %error, "the standby leads with a binary log of its own");
+        let warn = |error| tracing::warn!(instance = %assignment.id(), %error, "the standby leads with a binary log of its own");
         completed.map_err(warn).ok()
     }
 
     /// Ends the server, and gives it the mirror as its log. It is then started and promoted as after a crash.
     pub(super) async fn take_mirror_over(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
         mirror: WholeMirror,
     ) -> Result<(), StepError> {
@@ -162,7 +164,8 @@ impl Member {
         self.kill_engine().await;
         replaced?;
         // A client may have read on into a file that only the old primary has.
-        let (epoch, zone) = (look.instance().topology.epoch, self.host.config.node.zone());
+        let epoch = assignment.instance().topology.epoch;
+        let zone = self.host.config.node.zone();
         number_log_apart(server.paths(), epoch, &zone)?;
         self.mirroring.has_taken_over = true;
         Ok(())
@@ -171,7 +174,8 @@ impl Member {
 
 impl Pull {
     fn begin(host: &Arc<AgentHost>, paths: &MysqlPaths, primary: Primary) -> Pull {
-        let (stop, has_tried) = (CancellationToken::new(), Arc::new(AtomicBool::new(false)));
+        let stop = CancellationToken::new();
+        let has_tried = Arc::new(AtomicBool::new(false));
         let puller = Puller {
             host: host.clone(),
             paths: paths.clone(),
@@ -202,7 +206,8 @@ struct Puller {
 
 impl Puller {
     async fn run(self, has_tried: Arc<AtomicBool>) -> LogMirror {
-        let (mut mirror, mut has_failed) = (LogMirror::new(&self.paths), false);
+        let mut mirror = LogMirror::new(&self.paths);
+        let mut has_failed = false;
         while !self.stop.is_cancelled() {
             let pulled = self.pull(&mut mirror).await;
             if let Err(error) = &pulled
@@ -224,9 +229,9 @@ impl Puller {
         let sizes: Vec<LogSize> = self.ask(SIZES_METHOD, &self.primary).await?;
         let lacking = mirror.lacking(&sizes).await?;
         let bytes: u64 = lacking.iter().map(|range| range.bytes).sum();
-        if room_is_below(self.paths.root(), bytes + ROOM_BYTES_MIN) {
+        if space_is_below(self.paths.root(), bytes + SPACE_BYTES_MIN) {
             return Err(StepError::Host(String::from(
-                "the disk has too little room",
+                "the disk has too little space",
             )));
         }
         for range in lacking {

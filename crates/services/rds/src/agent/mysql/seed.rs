@@ -5,27 +5,28 @@ use quorate_control::{Progress, Txn, retry};
 use quorate_engines::{MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{MysqlPaths, apply_received, number_log_apart};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
-use crate::catalogue::major_of;
 use crate::decide::member::UpstreamFacts;
 use crate::model::{Restore, Snapshot, SnapshotStatus, resource_id};
+use crate::offerings::major_of;
 
 impl Member {
     /// Lays down what the source has, once that is in the archive. A copy that is there stays until then, and its engine may
     /// run on it.
     pub(super) async fn seed(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError> {
-        let source = match (&look.source, &look.instance().source) {
+        let source = match (&assignment.source, &assignment.instance().source) {
             (Some(source), Some(id)) => (id.as_str(), source),
             (None, Some(_)) => return Ok(Progress::Waiting),
-            (_, None) => (look.id(), look.instance()),
+            (_, None) => (assignment.id(), assignment.instance()),
         };
-        let (own, others) = (&look.instance().settings, &source.1.settings);
+        let own = &assignment.instance().settings;
+        let others = &source.1.settings;
         if major_of(&own.engine_version) != major_of(&others.engine_version) {
             return Err(StepError::Host(format!(
                 "it cannot continue from its position, and it needs the data of {}, which has version {}: create another replica",
@@ -33,7 +34,7 @@ impl Member {
             )));
         }
         let catalog = &self.host.catalog;
-        let taken_for = self.seeded(look);
+        let taken_for = self.seeded(assignment);
         let id = format!("seed:{taken_for}");
         let Some(stored) = catalog.read::<Snapshot>(&id).await? else {
             let (name, source) = source;
@@ -47,7 +48,7 @@ impl Member {
         };
         match (stored.record.status, &stored.record.object) {
             (SnapshotStatus::Available, Some(_))
-                if look
+                if assignment
                     .instance()
                     .topology
                     .is_promotable(&self.host.config.node) =>
@@ -65,7 +66,8 @@ impl Member {
                     log: None,
                 };
                 let replaces = self.mysql_paths()?.holds_data();
-                self.begin_with(look, from, &restore, replaces).await?;
+                self.begin_with(assignment, from, &restore, replaces)
+                    .await?;
                 self.end_seed(&id).await?;
                 Ok(Progress::Done)
             }
@@ -82,23 +84,23 @@ impl Member {
     }
 
     /// The identity of a seed: a replica, or one life of a standby.
-    fn seeded(&self, look: &Look) -> String {
-        let copy = look.instance().copy_name(&self.host.config.node);
-        copy.filter(|_| look.instance().source.is_none())
+    fn seeded(&self, assignment: &Assignment) -> String {
+        let copy = assignment.instance().copy_name(&self.host.config.node);
+        copy.filter(|_| assignment.instance().source.is_none())
             .unwrap_or_else(|| self.resource_id.clone())
     }
 
     /// Lays down a seed, in the place of another copy where that is there.
     async fn begin_with(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
         seed: &Restore,
         replaces: bool,
     ) -> Result<(), StepError> {
         self.prepare_folder()?;
-        let place = self.fetch(look, seed).await?;
-        let role = if look.instance().source.is_some() {
+        let place = self.fetch(assignment, seed).await?;
+        let role = if assignment.instance().source.is_some() {
             MemberRole::Replica
         } else {
             let paths = MysqlPaths::new(place.root(), &self.host.account)?;
@@ -107,11 +109,11 @@ impl Member {
         };
         if !replaces {
             self.paths.take_image()?;
-            return Ok(self.mark(look, &from.lineage, role)?);
+            return Ok(self.mark(assignment, &from.lineage, role)?);
         }
         // From here on the present copy promises nothing to anybody.
         self.end_engine(StopMode::Fast).await;
-        let Some(incarnation) = self.begin_another_life(look).await? else {
+        let Some(incarnation) = self.begin_another_life(assignment).await? else {
             return Ok(self.paths.discard_image()?);
         };
         self.paths.take_image()?;

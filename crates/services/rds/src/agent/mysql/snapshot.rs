@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_base::UnixMillis;
-use quorate_engines::{EngineError, wear_down};
+use quorate_engines::{EngineError, truncate_gradually};
 use quorate_mysql::{CopyPlace, Pausing, RunningMysql, admin_password};
 use tokio::task::spawn_blocking;
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 use crate::agent::snapshot::{SnapshotError, is_last_attempt, not_set_up};
 use crate::agent::taking::{Attempt, Source, Taken, Wanted};
@@ -25,12 +25,14 @@ pub(super) struct MysqlSource {
 impl MysqlSource {
     pub(super) fn new(
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         server: Arc<RunningMysql>,
         wanted: &Wanted<'_>,
     ) -> Result<MysqlSource, SnapshotError> {
         member.prepare_place(wanted.place)?;
-        let (aside, config) = member.aside_mysql(look, wanted.place).map_err(not_set_up)?;
+        let (aside, config) = member
+            .aside_mysql(assignment, wanted.place)
+            .map_err(not_set_up)?;
         let to = CopyPlace {
             server: aside,
             config,
@@ -66,8 +68,8 @@ impl Source for MysqlSource {
             None => (attempt.store_stream(&server, to).await?, None),
         };
         let data = attempt.place.data();
-        let worn = spawn_blocking(move || wear_down(&data)).await?;
-        worn.map_err(EngineError::io("free the room of the copy"))?;
+        let worn = spawn_blocking(move || truncate_gradually(&data)).await?;
+        worn.map_err(EngineError::io("free the space of the copy"))?;
         Ok(Taken { object, wait })
     }
 }

@@ -6,8 +6,8 @@ use quorate_mysql::{
 };
 use quorate_region::EngineIssuer;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::sync::Seen;
 use crate::model::Order;
@@ -16,23 +16,24 @@ impl Member {
     /// Looks at the standby, and takes the step that is due. True when one was taken.
     pub(crate) async fn keep_mysql_in_step(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningMysql,
     ) -> Result<bool, StepError> {
-        let topology = &look.instance().topology;
+        let topology = &assignment.instance().topology;
         let copy = topology
             .standby()
-            .and_then(|(node, _)| look.instance().copy_name(node));
+            .and_then(|(node, _)| assignment.instance().copy_name(node));
         let state = standby_state(server).await?;
         // Accounts are made by commits, which must not wait for the standby that they are for.
-        if let Some(copy) = copy.filter(|_| self.sync.waits_for.is_none() && look.wants_standby())
+        if let Some(copy) =
+            copy.filter(|_| self.sync.waits_for.is_none() && assignment.wants_standby())
             && !topology.in_sync
         {
             let subject = EngineIssuer::client_subject(REPLICATION_USER);
             if admit_standby(server, &standby_user(&copy), &subject).await? {
                 return Ok(true);
             }
-            if state.connected && look.instance().order != Some(Order::RenewStandby) {
+            if state.connected && assignment.instance().order != Some(Order::RenewStandby) {
                 listen_to_standby(server).await?;
             }
         }
@@ -41,7 +42,7 @@ impl Member {
             self.sync.alone = state.alone;
         }
         let seen = Seen::by_mysql(state, self.sync.progress);
-        self.keep_in_step(look, seen).await
+        self.keep_in_step(assignment, seen).await
     }
 }
 

@@ -4,8 +4,8 @@ use quorate_engines::MemberPaths;
 use quorate_engines::logins::TokenLogins;
 use quorate_postgres::{ControlData, PostgresConfig, PostgresServer, PostgresTools};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::starts::limits;
 use crate::model::{Instance, MajorUpgrade};
@@ -15,21 +15,21 @@ impl Member {
     /// A server that nobody is told of, for the copy that lies at `place`; and that copy's control file.
     pub(crate) async fn aside_postgres(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
     ) -> Result<(PostgresServer, PostgresConfig, ControlData), StepError> {
-        let host = self.postgres(look)?;
-        let mut wanted = look.wanted()?;
-        wanted.fit_to_host(host_memory_bytes(), look.group.as_ref());
+        let host = self.postgres(assignment)?;
+        let mut wanted = assignment.wanted()?;
+        wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
         // Jobs of users' are run by libraries.
         wanted.settings.remove("shared_preload_libraries");
         let tools = PostgresTools::new(host.clone(), place.clone());
         let control = tools.controldata().await?;
         wanted.raise_to(&control.floors);
         let listen = self.listen_address(None)?;
-        let mut config = self.configuration(look.instance(), &wanted, listen, None, None);
+        let mut config = self.configuration(assignment.instance(), &wanted, listen, None, None);
         config.tls = place.server_tls();
-        let server = PostgresServer::new(host, place.clone(), limits(look.instance()));
+        let server = PostgresServer::new(host, place.clone(), limits(assignment.instance()));
         Ok((server, config, control))
     }
 

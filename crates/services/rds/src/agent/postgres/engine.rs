@@ -15,12 +15,12 @@ use quorate_postgres::{
     renew_roles, waits_from_start,
 };
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::engine::{InstanceEngine, InstanceServer};
 use crate::agent::host::AgentHost;
 use crate::agent::laid_log::Layout;
 use crate::agent::log_check::{LogEnd, read_log};
-use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::postgres::leader::keep_slots;
 use crate::agent::postgres::snapshot::PostgresSource;
@@ -58,20 +58,28 @@ impl InstanceEngine for Postgres {
             .map_err(|error| error.to_string())
     }
 
-    async fn make_files(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        Ok(member.tools(look)?.initdb().await?)
+    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        Ok(member.tools(assignment)?.initdb().await?)
     }
 
-    async fn waits_from_start(&self, member: &Member, look: &Look) -> Result<bool, StepError> {
+    async fn waits_from_start(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<bool, StepError> {
         let host = member
             .host
-            .postgres_now(&look.instance().settings.engine_version)
+            .postgres_now(&assignment.instance().settings.engine_version)
             .await?;
         Ok(waits_from_start(host.install.version()))
     }
 
-    async fn log_end(&self, member: &Member, look: &Look) -> Result<Option<LogEnd>, StepError> {
-        Ok(wal_end(member, look)
+    async fn log_end(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<Option<LogEnd>, StepError> {
+        Ok(wal_end(member, assignment)
             .await?
             .map(|end| LogEnd(end.position.0)))
     }
@@ -79,13 +87,13 @@ impl InstanceEngine for Postgres {
     async fn ends_before(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         archived: &LogPlace,
     ) -> Result<bool, StepError> {
         let LogPlace::Postgres(archived) = archived else {
             return Ok(false);
         };
-        let end = wal_end(member, look).await?;
+        let end = wal_end(member, assignment).await?;
         Ok(end.is_some_and(|end| {
             (end.timeline, end.position) < (archived.timeline, archived.position)
         }))
@@ -94,45 +102,45 @@ impl InstanceEngine for Postgres {
     async fn launch(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         start: &Start,
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError> {
-        member.launch_postgres(look, start, without).await
+        member.launch_postgres(assignment, start, without).await
     }
 
     async fn copy(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError> {
-        member.copy_from(look, from).await
+        member.copy_from(assignment, from).await
     }
 
     async fn realign(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         to: &UpstreamFacts,
     ) -> Result<(), StepError> {
-        member.rewind_to(look, facts, to).await
+        member.rewind_to(assignment, facts, to).await
     }
 
     async fn watch_unstarted(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        member.watch_stream(look, facts, false).await
+        member.watch_stream(assignment, facts, false).await
     }
 
     async fn prepare_copy(
         &self,
         _member: &Member,
-        _look: &Look,
+        _assignment: &Assignment,
         _place: &MemberPaths,
     ) -> Result<(), StepError> {
         // It recovers as it starts.
@@ -142,16 +150,16 @@ impl InstanceEngine for Postgres {
     async fn replay(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         log: &RestoreLog,
         sums: Option<&mut Checksums>,
     ) -> Result<(), StepError> {
         let folder = place.data().join("pg_wal");
         let laid = member
-            .lay_log(look, place, log, Layout::Wal(&folder))
+            .lay_log(assignment, place, log, Layout::Wal(&folder))
             .await?;
-        let (server, config, control) = member.aside_postgres(look, place).await?;
+        let (server, config, control) = member.aside_postgres(assignment, place).await?;
         // Without a transaction after it the moment is where the log ends.
         let to = log.to.filter(|_| laid.goes_beyond);
         Ok(match sums {
@@ -160,15 +168,15 @@ impl InstanceEngine for Postgres {
         }?)
     }
 
-    async fn look_through(
+    async fn scan_through(
         &self,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         place: &MemberPaths,
         sums: &Checksums,
     ) -> Result<Comparison, StepError> {
         member.prepare_place(place)?;
-        let (server, config, _) = member.aside_postgres(look, place).await?;
+        let (server, config, _) = member.aside_postgres(assignment, place).await?;
         let running = server.start(config, None, START_TIMEOUT).await?;
         // First, as the check changes the data.
         let comparison = running.compare(sums).await?;
@@ -180,45 +188,60 @@ impl InstanceEngine for Postgres {
 
 #[async_trait]
 impl InstanceServer for RunningPostgres {
-    async fn make_accounts(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        member.make_roles(look, self).await
+    async fn make_accounts(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
+        member.make_roles(assignment, self).await
     }
 
-    async fn renew_roles(&self, member: &Member, look: &Look) -> Result<(), StepError> {
-        let version = member.postgres(look)?.install.version();
-        Ok(renew_roles(self, version, &look.instance().settings.master_username).await?)
+    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+        let version = member.postgres(assignment)?.install.version();
+        Ok(renew_roles(
+            self,
+            version,
+            &assignment.instance().settings.master_username,
+        )
+        .await?)
     }
 
-    async fn admit_followers(&self, member: &Member, look: &Look) -> Result<(), StepError> {
+    async fn admit_followers(
+        &self,
+        member: &Member,
+        assignment: &Assignment,
+    ) -> Result<(), StepError> {
         // They rewind to this checkpoint.
         self.checkpoint().await?;
-        keep_slots(&*self.admin().await?, &member.wanted_slots(look)).await
+        keep_slots(&*self.admin().await?, &member.wanted_slots(assignment)).await
     }
 
     async fn lead_round(
         self: Arc<Self>,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
     ) -> Result<Progress, StepError> {
-        member.keep_postgres(look, &self).await
+        member.keep_postgres(assignment, &self).await
     }
 
     async fn follow_round(
         self: Arc<Self>,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<Progress, StepError> {
-        member.supervise_postgres_follower(look, facts, &self).await
+        member
+            .supervise_postgres_follower(assignment, facts, &self)
+            .await
     }
 
     async fn take_over(
         &self,
         member: &mut Member,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
     ) -> Result<(), StepError> {
-        member.promote_postgres(look, facts, self).await
+        member.promote_postgres(assignment, facts, self).await
     }
 
     fn streams_snapshot(
@@ -232,32 +255,33 @@ impl InstanceServer for RunningPostgres {
     async fn snapshot_source(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: Wanted<'_>,
     ) -> Result<Box<dyn Source>, SnapshotError> {
         Ok(Box::new(
-            PostgresSource::new(member, look, &self, wanted).await?,
+            PostgresSource::new(member, assignment, &self, wanted).await?,
         ))
     }
 
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
     ) -> Result<Arc<dyn UpgradeTool>, StepError> {
-        let (old, new) = (member.postgres(look)?, member.host.postgres(&wanted.to)?);
+        let old = member.postgres(assignment)?;
+        let new = member.host.postgres(&wanted.to)?;
         Ok(Arc::new(PostgresUpgradeTool {
             tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone()),
-            later: member.later_postgres(look.instance(), wanted, place)?,
+            later: member.later_postgres(assignment.instance(), wanted, place)?,
             server: self,
         }))
     }
 }
 
-async fn wal_end(member: &Member, look: &Look) -> Result<Option<WalPlace>, StepError> {
-    let control = member.tools(look)?.controldata().await?;
+async fn wal_end(member: &Member, assignment: &Assignment) -> Result<Option<WalPlace>, StepError> {
+    let control = member.tools(assignment)?.controldata().await?;
     let data = member.paths.data();
     read_log(move || quorate_postgres::wal_end(&data, &control)).await
 }

@@ -9,8 +9,8 @@ use quorate_engines::{MemberRole, StopMode};
 use quorate_postgres::{RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover};
 use tokio::net::TcpStream;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::postgres::Tries;
 use crate::agent::postgres::leader::keep_slots;
@@ -24,16 +24,16 @@ impl Member {
     /// One round: follow the right upstream, with the right parameters, and say how far behind.
     pub(super) async fn supervise_postgres_follower(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         server: &Arc<RunningPostgres>,
     ) -> Result<Progress, StepError> {
-        self.note_address(look, server.config().await.listen)
+        self.note_address(assignment, server.config().await.listen)
             .await?;
         let lag = server.follower_lag().await?;
         let streaming = lag.is_some_and(|lag| lag.streaming);
-        self.watch_data(look).await;
-        self.storage_full = self.follower_lacks_room(facts);
+        self.watch_data(assignment).await;
+        self.storage_full = self.follower_lacks_space(facts);
         self.tell(MemberReport {
             engine: EngineState::Following,
             epoch: facts.own.epoch,
@@ -51,51 +51,55 @@ impl Member {
             takeover: Takeover::default(),
         });
         if let Some(upstream) = &facts.upstream
-            && self.keep_upstream(look, server, upstream).await?
+            && self.keep_upstream(assignment, server, upstream).await?
         {
             return Ok(Progress::Done);
         }
-        if lag.is_some_and(|lag| lag.paused) && self.is_outgrown(look, server).await? {
-            if self.awaits_proxies(look).await? {
+        if lag.is_some_and(|lag| lag.paused) && self.is_outgrown(assignment, server).await? {
+            if self.awaits_proxies(assignment).await? {
                 return Ok(Progress::Waiting);
             }
-            tracing::info!(instance = %look.id(), "the primary has higher limits than its follower: the follower restarts");
+            tracing::info!(instance = %assignment.id(), "the primary has higher limits than its follower: the follower restarts");
             self.restart(None).await?;
-            self.release_proxies(look).await?;
+            self.release_proxies(assignment).await?;
             return Ok(Progress::Done);
         }
-        self.set_state(look, MemberState::Running, None).await?;
-        let is_replica =
-            look.instance().topology.role_of(&self.host.config.node) == Some(Role::Primary);
+        self.set_state(assignment, MemberState::Running, None)
+            .await?;
+        let is_replica = assignment
+            .instance()
+            .topology
+            .role_of(&self.host.config.node)
+            == Some(Role::Primary);
         if is_replica {
-            if self.keep_replica(look, server).await? {
+            if self.keep_replica(assignment, server).await? {
                 return Ok(Progress::Done);
             }
-            keep_slots(&*server.admin().await?, &self.wanted_slots(look)).await?;
-            if look.instance().upgrade.is_some() {
+            keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
+            if assignment.instance().upgrade.is_some() {
                 // Its source stands still for a while, and is another one afterwards.
-                return self.upgrade_replica(look).await;
+                return self.upgrade_replica(assignment).await;
             }
         } else {
-            self.retain_for_logical_slots(look, server).await;
-            if self.keep_standby_parameters(look, server).await? {
+            self.retain_for_logical_slots(assignment, server).await;
+            if self.keep_standby_parameters(assignment, server).await? {
                 return Ok(Progress::Done);
             }
         }
         // A server asks for a new stream only once it has replayed what it has.
         let is_held_back = lag.is_some_and(|lag| lag.wait.is_some());
-        self.watch_stream(look, facts, streaming || is_held_back)
+        self.watch_stream(assignment, facts, streaming || is_held_back)
             .await
     }
 
     /// Points the engine at its upstream's present address. True when it had another.
     async fn keep_upstream(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningPostgres>,
         facts: &UpstreamFacts,
     ) -> Result<bool, StepError> {
-        let wanted = self.upstream(look.instance(), facts);
+        let wanted = self.upstream(assignment.instance(), facts);
         let mut config = server.config().await;
         if config.upstream.as_ref() == Some(&wanted) {
             return Ok(false);
@@ -107,29 +111,33 @@ impl Member {
 
     /// Whether the engine cannot go on, as its primary has been given more of something than it has. Started again it has as
     /// much.
-    async fn is_outgrown(&self, look: &Look, server: &RunningPostgres) -> Result<bool, StepError> {
-        let floors = self.tools(look)?.controldata().await?.floors;
+    async fn is_outgrown(
+        &self,
+        assignment: &Assignment,
+        server: &RunningPostgres,
+    ) -> Result<bool, StepError> {
+        let floors = self.tools(assignment)?.controldata().await?.floors;
         Ok(server.falls_short(&floors).await?)
     }
 
     /// A read replica's own instance: open its endpoint, take in its parameters, restart on order.
     async fn keep_replica(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningPostgres>,
     ) -> Result<bool, StepError> {
-        let done = self.open_replica(look).await? || self.keep_version(look).await?;
-        Ok(done || self.keep_parameters(look, server).await?)
+        let done = self.open_replica(assignment).await? || self.keep_version(assignment).await?;
+        Ok(done || self.keep_parameters(assignment, server).await?)
     }
 
     /// A standby takes static parameters in when its primary runs with them.
     async fn keep_standby_parameters(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningPostgres>,
     ) -> Result<bool, StepError> {
-        let digest = self.give_parameters(look, server).await?;
-        let applied = &look.instance().parameters_applied;
+        let digest = self.give_parameters(assignment, server).await?;
+        let applied = &assignment.instance().parameters_applied;
         let primary_runs_with_them = applied.digest == digest && !applied.pending_reboot;
         if primary_runs_with_them && server.settings_taken().await?.pending_restart {
             self.restart(None).await?;
@@ -141,20 +149,20 @@ impl Member {
     /// Has a follower that gets no stream copied afresh, beside what it has. An engine that runs goes on meanwhile.
     pub(crate) async fn watch_stream(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         streaming: bool,
     ) -> Result<Progress, StepError> {
         let upstream = facts.upstream.as_ref();
         let now = Instant::now();
-        let (streams, silent_for) = self.stream.look(streaming, upstream.is_some(), now);
+        let (streams, silent_for) = self.stream.poll(streaming, upstream.is_some(), now);
         if streams || upstream.is_none() {
             self.tries = Tries::default();
         }
         let fresh = match self.fresh_copy(upstream.map(|u| &u.lineage)).await {
             Ok(fresh) => fresh,
             Err(e) => {
-                self.note_no_copy(look, &e.into());
+                self.note_no_copy(assignment, &e.into());
                 FreshCopy::None
             }
         };
@@ -166,15 +174,15 @@ impl Member {
         });
         match (step, upstream) {
             (StreamStep::Copy, Some(upstream)) if !self.tries.rests() => {
-                tracing::warn!(instance = %look.id(), "the follower receives no stream: a fresh copy is made beside the current one");
-                let version = &look.instance().settings.engine_version;
-                if let Err(e) = self.begin_fresh(look, upstream, version) {
-                    self.note_no_copy(look, &e);
+                tracing::warn!(instance = %assignment.id(), "the follower receives no stream: a fresh copy is made beside the current one");
+                let version = &assignment.instance().settings.engine_version;
+                if let Err(e) = self.begin_fresh(assignment, upstream, version) {
+                    self.note_no_copy(assignment, &e);
                 }
             }
             (StreamStep::Discard, _) => self.discard_fresh()?,
             (StreamStep::Take, _) => {
-                self.take_fresh(look).await?;
+                self.take_fresh(assignment).await?;
                 return Ok(Progress::Done);
             }
             _ => {}
@@ -187,18 +195,18 @@ impl Member {
     }
 
     /// The copy that is there serves on.
-    pub(super) fn note_no_copy(&mut self, look: &Look, error: &StepError) {
-        tracing::warn!(instance = %look.id(), %error, "a fresh copy could not be made");
+    pub(super) fn note_no_copy(&mut self, assignment: &Assignment, error: &StepError) {
+        tracing::warn!(instance = %assignment.id(), %error, "a fresh copy could not be made");
         self.tries.failed(error);
     }
 
     /// Has a fresh copy made while no engine runs, and takes it once it is whole.
     pub(crate) async fn copy_from(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError> {
-        self.tell_building(look).await?;
+        self.tell_building(assignment).await?;
         let fresh = match self.fresh_copy(Some(&from.lineage)).await {
             // That the source is away says nothing of this instance: it is copied when it is back.
             Err(error) if !answers(from.address).await => return Err(StepError::Source(error)),
@@ -206,12 +214,12 @@ impl Member {
         };
         match fresh {
             FreshCopy::None => {
-                let version = &look.instance().settings.engine_version;
-                self.begin_fresh(look, from, version)?;
+                let version = &assignment.instance().settings.engine_version;
+                self.begin_fresh(assignment, from, version)?;
             }
             FreshCopy::Growing => {}
             FreshCopy::Whole => {
-                self.take_fresh(look).await?;
+                self.take_fresh(assignment).await?;
                 return Ok(Progress::Done);
             }
         }
@@ -220,32 +228,33 @@ impl Member {
 
     pub(crate) async fn rewind_to(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         to: &UpstreamFacts,
     ) -> Result<(), StepError> {
-        self.tell_state(EngineState::Building, facts, None);
+        self.report_state(EngineState::Building, facts, None);
         self.end_engine(StopMode::Fast).await;
-        self.set_state(look, MemberState::Building, None).await?;
+        self.set_state(assignment, MemberState::Building, None)
+            .await?;
         self.prepare_folder()?;
-        let upstream = self.upstream(look.instance(), to);
+        let upstream = self.upstream(assignment.instance(), to);
         let listen = self.listen_address(None)?;
         let config = self.configuration(
-            look.instance(),
-            &look.wanted()?,
+            assignment.instance(),
+            &assignment.wanted()?,
             listen,
             Some(upstream.clone()),
             None,
         );
-        let outcome = self.tools(look)?.rewind(&upstream, &config).await?;
-        tracing::info!(instance = %look.id(), ?outcome, "realigned");
+        let outcome = self.tools(assignment)?.rewind(&upstream, &config).await?;
+        tracing::info!(instance = %assignment.id(), ?outcome, "realigned");
         match outcome {
             RewindOutcome::Rewound | RewindOutcome::NotNeeded => {
-                self.mark(look, &to.lineage, MemberRole::Standby)?;
+                self.mark(assignment, &to.lineage, MemberRole::Standby)?;
             }
             RewindOutcome::Impossible(why) => {
                 // It is marked as half rewound: a fresh copy is made beside it.
-                tracing::warn!(instance = %look.id(), why, "a copy cannot be rewound");
+                tracing::warn!(instance = %assignment.id(), why, "a copy cannot be rewound");
             }
         }
         Ok(())
@@ -253,7 +262,7 @@ impl Member {
 
     pub(super) async fn promote_postgres(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         facts: &MemberFacts,
         server: &RunningPostgres,
     ) -> Result<(), StepError> {
@@ -263,13 +272,13 @@ impl Member {
         engine.slot_retention = SlotRetention::default();
         let slots = SlotTakeover::prepare(server).await;
         server.promote(PROMOTE_TIMEOUT).await?;
-        restore_logical_slots(&self.host, look, server, slots).await?;
+        restore_logical_slots(&self.host, assignment, server, slots).await?;
         engine.leads = true;
         self.discard_fresh()?;
         self.sync = SyncWatch::default();
         // Roles came with the copy.
         self.bootstrapped = true;
-        Ok(self.mark(look, &facts.own, MemberRole::Primary)?)
+        Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
     }
 }
 

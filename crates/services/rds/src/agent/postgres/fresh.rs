@@ -12,8 +12,8 @@ use quorate_postgres::PostgresTools;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::decide::member::{Lineage, UpstreamFacts};
 use crate::decide::stream::FreshCopy;
@@ -96,13 +96,13 @@ impl Member {
     /// Begins a fresh copy of the upstream, which runs `version`.
     pub(crate) fn begin_fresh(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         from: &UpstreamFacts,
         version: &str,
     ) -> Result<(), StepError> {
         self.prepare_folder()?;
         let paths = self.paths.prepare_fresh(&self.host.account)?;
-        let mut upstream = self.upstream(look.instance(), from);
+        let mut upstream = self.upstream(assignment.instance(), from);
         if self.engine.is_some() {
             // The running engine keeps asking for its slot; the copy gets one for the time being.
             upstream.slot = None;
@@ -139,10 +139,10 @@ impl Member {
 
     /// Replaces the present copy by the fresh one, which is whole. Not while the primary says that it may be promoted: then
     /// the fresh one goes.
-    pub(crate) async fn take_fresh(&mut self, look: &Look) -> Result<(), StepError> {
+    pub(crate) async fn take_fresh(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         // From here on the present copy promises nothing to anybody.
         self.end_engine(StopMode::Fast).await;
-        let incarnation = self.begin_another_life(look).await?;
+        let incarnation = self.begin_another_life(assignment).await?;
         let (Some(fresh), Some(incarnation)) = (self.fresh.take(), incarnation) else {
             return Ok(self.discard_fresh()?);
         };
@@ -156,16 +156,19 @@ impl Member {
         self.paths.take_fresh(&self.host.account)?;
         self.tries = Tries::default();
         self.starts.came_up();
-        tracing::info!(instance = %look.id(), "a fresh copy has replaced the member's data");
+        tracing::info!(instance = %assignment.id(), "a fresh copy has replaced the member's data");
         Ok(())
     }
 
     /// A standby that is copied afresh begins another life: what its primary is about to declare of the old copy must not
     /// hold for this one. None when it was declared already, or the member is gone or has come to lead.
-    pub(crate) async fn begin_another_life(&self, look: &Look) -> Result<Option<u32>, StepError> {
+    pub(crate) async fn begin_another_life(
+        &self,
+        assignment: &Assignment,
+    ) -> Result<Option<u32>, StepError> {
         let node = self.host.config.node.clone();
-        let role = look.instance().topology.role_of(&node);
-        let seen = look.instance().topology.members.get(&node);
+        let role = assignment.instance().topology.role_of(&node);
+        let seen = assignment.instance().topology.members.get(&node);
         if let Some(present) = seen.map(|member| member.incarnation) {
             let message = self.rebuild_message();
             let event = self
@@ -173,13 +176,14 @@ impl Member {
                 .marker()
                 .exists()
                 .then_some((message.as_str(), EventCategory::Recovery));
-            look.change(&self.host, event, |instance| {
-                let topology = &mut instance.topology;
-                topology.begin_another_life(&node, present, UnixMillis::now());
-            })
-            .await?;
+            assignment
+                .change(&self.host, event, |instance| {
+                    let topology = &mut instance.topology;
+                    topology.begin_another_life(&node, present, UnixMillis::now());
+                })
+                .await?;
         }
-        let newest = self.host.catalog.read::<Instance>(look.id()).await?;
+        let newest = self.host.catalog.read::<Instance>(assignment.id()).await?;
         let topology = newest.map(|stored| stored.record.topology);
         Ok(topology.and_then(|topology| {
             let member = topology.members.get(&node)?;

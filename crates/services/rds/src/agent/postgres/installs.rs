@@ -4,8 +4,8 @@ use quorate_postgres::PostgresHost;
 
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::versions::{choose, looked_at};
-use crate::catalogue::Program;
+use crate::agent::versions::{choose, polled_at};
+use crate::offerings::Program;
 
 impl AgentHost {
     /// PostgreSQL's programs for data that this version ran, with whom and what they run under.
@@ -29,7 +29,7 @@ impl AgentHost {
     pub async fn postgres_now(&self, engine_version: &str) -> Result<PostgresHost, StepError> {
         let host = self.postgres(engine_version)?;
         let old = host.install.clone();
-        let install = looked_at(move || old.look_again()).await?;
+        let install = polled_at(move || old.poll_again()).await?;
         let present = [install];
         let install = choose(Program::Postgres, engine_version, &present, |install| {
             install.version().to_string()

@@ -13,8 +13,8 @@ use quorate_postgres::{
 };
 
 use crate::agent::archiver::is_archived;
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::agent::settings::{replica_slot, standby_slot};
 use crate::agent::sync::{Seen, StandbyLife};
@@ -27,35 +27,36 @@ impl Member {
     /// The rest of a round of a PostgreSQL that leads.
     pub(crate) async fn keep_postgres(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningPostgres>,
     ) -> Result<Progress, StepError> {
         let admin = server.admin().await?;
-        keep_slots(&admin, &self.wanted_slots(look)).await?;
-        self.record_logical_slots(look, server).await;
-        self.keep_archiving(look)?;
-        self.keep_summing(look)?;
-        self.keep_statistics(look, server.clone()).await?;
-        self.watch_data(look).await;
+        keep_slots(&admin, &self.wanted_slots(assignment)).await?;
+        self.record_logical_slots(assignment, server).await;
+        self.keep_archiving(assignment)?;
+        self.keep_summing(assignment)?;
+        self.keep_statistics(assignment, server.clone()).await?;
+        self.watch_data(assignment).await;
         self.storage_full = self.data.is_disk_full;
-        self.tell_leading(look);
-        if self.renews_in_place(look, server).await? {
+        self.tell_leading(assignment);
+        if self.renews_in_place(assignment, server).await? {
             return Ok(Progress::Done);
         }
         let state = server_state(&admin).await?;
         let peers = replication_peers(&admin).await?;
         if self
-            .keep_postgres_in_step(look, &peers, state.position())
+            .keep_postgres_in_step(assignment, &peers, state.position())
             .await?
         {
             return Ok(Progress::Done);
         }
         let told = self.data_report().reads_only;
-        if self.keep_parameters(look, server).await? || self.data_report().reads_only != told {
+        if self.keep_parameters(assignment, server).await? || self.data_report().reads_only != told
+        {
             return Ok(Progress::Done);
         }
         self.end_postgres_writes(&admin).await?;
-        if self.keep_password(look, server.as_ref()).await? {
+        if self.keep_password(assignment, server.as_ref()).await? {
             return Ok(Progress::Done);
         }
         Ok(Progress::Steady)
@@ -66,10 +67,10 @@ impl Member {
     /// This comes before the renewed standby is declared in sync, which is what the hand-over waits for.
     pub(crate) async fn renews_in_place(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningPostgres,
     ) -> Result<bool, StepError> {
-        if look.instance().order != Some(Order::HandOver) {
+        if assignment.instance().order != Some(Order::HandOver) {
             return Ok(false);
         }
         let Some(kept) = unreplicated(server).await? else {
@@ -79,24 +80,25 @@ impl Member {
             "The primary restarts in place with the new class or version, to keep its {kept}"
         );
         let told = Some((message.as_str(), EventCategory::Maintenance));
-        look.change(&self.host, told, |instance| {
-            if instance.order == Some(Order::HandOver) {
-                instance.order = Some(Order::Reboot);
-            }
-        })
-        .await?;
+        assignment
+            .change(&self.host, told, |instance| {
+                if instance.order == Some(Order::HandOver) {
+                    instance.order = Some(Order::Reboot);
+                }
+            })
+            .await?;
         Ok(true)
     }
 
     /// The roles and the first database of a new instance. Can be run again.
     pub(crate) async fn make_roles(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningPostgres,
     ) -> Result<(), StepError> {
-        let settings = &look.instance().settings;
+        let settings = &assignment.instance().settings;
         let want = Bootstrap {
-            version: self.postgres(look)?.install.version(),
+            version: self.postgres(assignment)?.install.version(),
             master_user: settings.master_username.clone(),
             master_verifier: settings.master_verifier.expose().to_owned(),
             database: settings.db_name.clone(),
@@ -106,12 +108,12 @@ impl Member {
     }
 
     /// The slots that this instance's followers need, and its archive.
-    pub(crate) fn wanted_slots(&self, look: &Look) -> BTreeSet<String> {
-        let instance = look.instance();
+    pub(crate) fn wanted_slots(&self, assignment: &Assignment) -> BTreeSet<String> {
+        let instance = assignment.instance();
         let archives = self.host.archive.is_some() && is_archived(instance);
         let followers = instance.topology.followers().map(standby_slot);
         followers
-            .chain(look.replicas.iter().map(|id| replica_slot(id)))
+            .chain(assignment.replicas.iter().map(|id| replica_slot(id)))
             .chain(archives.then(|| ARCHIVE_SLOT.to_owned()))
             .collect()
     }
@@ -119,34 +121,37 @@ impl Member {
     /// Gives the engine the parameters that are asked for. True when something was written.
     pub(crate) async fn keep_parameters(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningPostgres>,
     ) -> Result<bool, StepError> {
-        let digest = self.give_parameters(look, server).await?;
-        self.note_parameters(look, digest, server.settings_taken().await?)
+        let digest = self.give_parameters(assignment, server).await?;
+        self.note_parameters(assignment, digest, server.settings_taken().await?)
             .await
     }
 
     /// Has the engine read the parameters that are asked for, if it was last given others. Returns their digest.
     pub(crate) async fn give_parameters(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         server: &Arc<RunningPostgres>,
     ) -> Result<String, StepError> {
-        let digest = look.wanted()?.digest();
+        let digest = assignment.wanted()?.digest();
         let reads_only = self.data.reads_only();
         let engine = self.engine.as_ref();
         if engine.is_some_and(|e| e.digest != digest || e.reads_only != reads_only) {
-            let mut wanted = look.wanted_without(&self.starts.withheld.names(&digest))?;
-            wanted.fit_to_host(host_memory_bytes(), look.group.as_ref());
+            let mut wanted = assignment.wanted_without(&self.starts.withheld.names(&digest))?;
+            wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
             let mut config = server.config().await;
             // A standby asks for the restart that takes lower limits in, once its primary has them.
-            let role = look.instance().topology.role_of(&self.host.config.node);
+            let role = assignment
+                .instance()
+                .topology
+                .role_of(&self.host.config.node);
             if config.upstream.is_some() && role == Some(Role::Primary) {
-                let floors = self.tools(look)?.controldata().await?.floors;
+                let floors = self.tools(assignment)?.controldata().await?.floors;
                 wanted.raise_to(&server.floors_met(&floors).await?);
             }
-            config.token_logins = self.token_logins(look.instance(), &wanted);
+            config.token_logins = self.token_logins(assignment.instance(), &wanted);
             config.parameters = wanted.settings;
             self.data.restrict(&mut config.parameters);
             config.force_ssl = wanted.force_ssl;
@@ -180,15 +185,16 @@ impl Member {
     /// Looks at a PostgreSQL's standby and takes the step that is due. True when one was taken.
     pub(crate) async fn keep_postgres_in_step(
         &mut self,
-        look: &Look,
+        assignment: &Assignment,
         peers: &[ReplicationPeer],
         head: WalPosition,
     ) -> Result<bool, StepError> {
-        let standby = StandbyLife::of(&look.instance().topology);
+        let standby = StandbyLife::of(&assignment.instance().topology);
         let peer = peers
             .iter()
             .find(|p| Some(&p.application_name) == standby.as_ref().map(|s| &s.name));
-        self.keep_in_step(look, Seen::by_postgres(peer, head)).await
+        self.keep_in_step(assignment, Seen::by_postgres(peer, head))
+            .await
     }
 }
 

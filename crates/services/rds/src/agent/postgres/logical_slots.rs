@@ -6,9 +6,9 @@
 use quorate_base::Epoch;
 use quorate_postgres::{CarriedSlots, LostSlot, RunningPostgres, SlotTakeover};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
-use crate::agent::look::Look;
 use crate::agent::member::Member;
 use crate::model::{EventCategory, Instance};
 
@@ -19,26 +19,34 @@ fn author(instance: &Instance, epoch: Epoch) -> String {
 
 impl Member {
     /// The primary's round.
-    pub(super) async fn record_logical_slots(&mut self, look: &Look, server: &RunningPostgres) {
+    pub(super) async fn record_logical_slots(
+        &mut self,
+        assignment: &Assignment,
+        server: &RunningPostgres,
+    ) {
         let Some(engine) = &mut self.engine else {
             return;
         };
-        let topology = &look.instance().topology;
+        let topology = &assignment.instance().topology;
         let author = topology
             .standby()
-            .map(|_| author(look.instance(), topology.epoch));
+            .map(|_| author(assignment.instance(), topology.epoch));
         if let Err(error) = engine.slot_recorder.keep(server, author.as_deref()).await {
-            tracing::warn!(instance = %look.id(), %error, "logical replication slots could not be recorded for the standby");
+            tracing::warn!(instance = %assignment.id(), %error, "logical replication slots could not be recorded for the standby");
         }
     }
 
     /// A standby's round.
-    pub(super) async fn retain_for_logical_slots(&mut self, look: &Look, server: &RunningPostgres) {
+    pub(super) async fn retain_for_logical_slots(
+        &mut self,
+        assignment: &Assignment,
+        server: &RunningPostgres,
+    ) {
         let Some(engine) = &mut self.engine else {
             return;
         };
         if let Err(error) = engine.slot_retention.keep(server).await {
-            tracing::warn!(instance = %look.id(), %error, "the standby could not keep the log for logical replication slots");
+            tracing::warn!(instance = %assignment.id(), %error, "the standby could not keep the log for logical replication slots");
         }
     }
 }
@@ -46,21 +54,25 @@ impl Member {
 /// Gives a promoted server the slots of the primary before it, and names those that are lost in events.
 pub(super) async fn restore_logical_slots(
     host: &AgentHost,
-    look: &Look,
+    assignment: &Assignment,
     server: &RunningPostgres,
     takeover: SlotTakeover,
 ) -> Result<(), StepError> {
     const UNRECORDED: &str = "The former primary had not recorded its logical replication slots. If it had any, their \
                               consumers must create them again, and copy the data anew";
-    let topology = &look.instance().topology;
-    let before = author(look.instance(), Epoch(topology.epoch.0.saturating_sub(1)));
+    let topology = &assignment.instance().topology;
+    let before = author(
+        assignment.instance(),
+        Epoch(topology.epoch.0.saturating_sub(1)),
+    );
     let messages = match takeover.finish(server, &before).await? {
         CarriedSlots::AllBut(lost) => lost.iter().map(loss_message).collect(),
         CarriedSlots::Unrecorded if topology.failover.is_some() => vec![UNRECORDED.to_owned()],
         CarriedSlots::Unrecorded => Vec::new(),
     };
     for message in messages {
-        look.tell(host, &message, EventCategory::Notification)
+        assignment
+            .tell(host, &message, EventCategory::Notification)
             .await?;
     }
     Ok(())

@@ -9,18 +9,19 @@ use quorate_base::UnixMillis;
 use quorate_control::Progress;
 use quorate_engines::StopMode;
 
+use crate::agent::assignment::{Assignment, upstream_of};
 use crate::agent::driver::StepError;
-use crate::agent::look::{Look, upstream_of};
 use crate::agent::member::Member;
 use crate::decide::member::UpstreamFacts;
 use crate::decide::stream::FreshCopy;
 use crate::decide::upgrade::can_follow;
 use crate::model::{EventCategory, Role};
 
-impl Look {
+impl Assignment {
     /// The source that a replica is to be copied from, once that has the version which the replica is to get.
     pub(crate) fn upgraded_source(&self, role: Role) -> Option<UpstreamFacts> {
-        let (instance, source) = (self.instance(), self.source.as_ref()?);
+        let instance = self.instance();
+        let source = self.source.as_ref()?;
         let is_due = role == Role::Primary && instance.upgrade.is_some();
         upstream_of(source).filter(|_| is_due && !can_follow(instance, source))
     }
@@ -28,26 +29,29 @@ impl Look {
 
 impl Member {
     /// One round of a replica that is upgraded with its source.
-    pub(crate) async fn upgrade_replica(&mut self, look: &Look) -> Result<Progress, StepError> {
-        let source = look.upgraded_source(Role::Primary);
-        let (Some(source), Some(wanted)) = (source, &look.instance().upgrade) else {
+    pub(crate) async fn upgrade_replica(
+        &mut self,
+        assignment: &Assignment,
+    ) -> Result<Progress, StepError> {
+        let source = assignment.upgraded_source(Role::Primary);
+        let (Some(source), Some(wanted)) = (source, &assignment.instance().upgrade) else {
             return Ok(Progress::Waiting);
         };
         match self.fresh_copy(Some(&source.lineage)).await {
             Ok(FreshCopy::Whole) => {
                 // Its data counts until the transaction commits, and nobody needs it afterwards.
                 self.end_engine(StopMode::Fast).await;
-                self.declare_replica_upgraded(look, &source).await?;
+                self.declare_replica_upgraded(assignment, &source).await?;
                 return Ok(Progress::Done);
             }
             Ok(FreshCopy::None) if !self.tries.rests() => {
-                tracing::info!(instance = %look.id(), to = wanted.to, "copying its source, which has another major version");
-                if let Err(e) = self.begin_fresh(look, &source, &wanted.to) {
-                    self.note_no_copy(look, &e);
+                tracing::info!(instance = %assignment.id(), to = wanted.to, "copying its source, which has another major version");
+                if let Err(e) = self.begin_fresh(assignment, &source, &wanted.to) {
+                    self.note_no_copy(assignment, &e);
                 }
             }
             Ok(_) => {}
-            Err(e) => self.note_no_copy(look, &e.into()),
+            Err(e) => self.note_no_copy(assignment, &e.into()),
         }
         Ok(Progress::Waiting)
     }
@@ -55,24 +59,25 @@ impl Member {
     /// The moment from which on the replica is of the other version. Does nothing if it has become an instance of its own.
     async fn declare_replica_upgraded(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         source: &UpstreamFacts,
     ) -> Result<(), StepError> {
-        let follows = look.instance().source.as_ref();
+        let follows = assignment.instance().source.as_ref();
         let now = UnixMillis::now();
         let message = "The engine version upgrade finished.";
         let told = Some((message, EventCategory::Maintenance));
-        tracing::info!(instance = %look.id(), source = ?source.lineage, "a replica has another major version");
-        look.change(&self.host, told, |instance| {
-            let follows_still = instance.source.as_ref() == follows;
-            let Some(upgrade) = instance.upgrade.take_if(|_| follows_still) else {
-                return;
-            };
-            instance.topology.upgrade(now);
-            instance.settings.engine_version = upgrade.to;
-            instance.settings.version_asked = upgrade.told;
-            instance.settings.parameter_group = upgrade.parameter_group;
-        })
-        .await
+        tracing::info!(instance = %assignment.id(), source = ?source.lineage, "a replica has another major version");
+        assignment
+            .change(&self.host, told, |instance| {
+                let follows_still = instance.source.as_ref() == follows;
+                let Some(upgrade) = instance.upgrade.take_if(|_| follows_still) else {
+                    return;
+                };
+                instance.topology.upgrade(now);
+                instance.settings.engine_version = upgrade.to;
+                instance.settings.version_asked = upgrade.told;
+                instance.settings.parameter_group = upgrade.parameter_group;
+            })
+            .await
     }
 }

@@ -13,7 +13,7 @@ use quorate_postgres::{
 };
 use tokio::task::spawn_blocking;
 
-use crate::agent::look::Look;
+use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 use crate::agent::settings::application_name;
 use crate::agent::snapshot::{SnapshotError, not_set_up};
@@ -33,17 +33,17 @@ pub(super) struct PostgresSource {
 impl PostgresSource {
     pub(super) async fn new(
         member: &Member,
-        look: &Look,
+        assignment: &Assignment,
         server: &RunningPostgres,
         wanted: Wanted<'_>,
     ) -> Result<PostgresSource, SnapshotError> {
         let standby = match wanted.snapshot.failures {
-            0 => copied_standby(look, server, wanted.archived).await?,
+            0 => copied_standby(assignment, server, wanted.archived).await?,
             _ => None,
         };
         let listen = match standby {
             Some(address) => {
-                tracing::info!(instance = %look.id(), %address, "the standby is copied for a snapshot");
+                tracing::info!(instance = %assignment.id(), %address, "the standby is copied for a snapshot");
                 address
             }
             None => server.config().await.listen,
@@ -54,7 +54,7 @@ impl PostgresSource {
             application_name: String::from("quorate_snapshot"),
             ..member.no_upstream()
         };
-        let host = member.postgres(look).map_err(not_set_up)?;
+        let host = member.postgres(assignment).map_err(not_set_up)?;
         let pipe = wanted
             .streams
             .then(|| BackupPipe::open(wanted.place.root(), &member.host.account));
@@ -109,11 +109,11 @@ impl Attempt {
 /// The standby to copy instead of the primary, which has enough to do: one that has applied all of the log that is archived,
 /// since what is archived later goes on from the copy.
 async fn copied_standby(
-    look: &Look,
+    assignment: &Assignment,
     server: &RunningPostgres,
     archived: Option<&LogPlace>,
 ) -> Result<Option<SocketAddr>, EngineError> {
-    let topology = &look.instance().topology;
+    let topology = &assignment.instance().topology;
     let standby = topology.standby().filter(|_| topology.in_sync);
     let Some((node, Some(address))) = standby.map(|(node, member)| (node, member.address)) else {
         return Ok(None);

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use quorate_postgres::{PostgresHost, PostgresServer, PostgresTools};
 
+use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::fence::deadline;
 use crate::agent::leader::keep_up_if_it_can;
-use crate::agent::look::Look;
 use crate::agent::member::{Engine, Member};
 use crate::agent::starts::{START_TIMEOUT, Start, limits};
 use crate::agent::versions::TakenVersion;
@@ -17,21 +17,21 @@ use crate::parameters::host_memory_bytes;
 impl Member {
     pub(crate) async fn launch_postgres(
         &self,
-        look: &Look,
+        assignment: &Assignment,
         start: &Start,
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError> {
-        let instance = look.instance();
+        let instance = assignment.instance();
         // The digest tells what was asked for: what is left out of it is not asked for again.
-        let digest = look.wanted()?.digest();
-        let mut wanted = look.wanted_without(without)?;
-        wanted.fit_to_host(host_memory_bytes(), look.group.as_ref());
+        let digest = assignment.wanted()?.digest();
+        let mut wanted = assignment.wanted_without(without)?;
+        wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
         let leads = start.upstream.is_none();
         if !leads {
-            wanted.raise_to(&self.tools(look)?.controldata().await?.floors);
+            wanted.raise_to(&self.tools(assignment)?.controldata().await?.floors);
         } else if self.paths.may_have_prepared() {
             // No server starts without room for them, and a restored instance has the default parameter group.
-            let mut floors = self.tools(look)?.controldata().await?.floors;
+            let mut floors = self.tools(assignment)?.controldata().await?.floors;
             floors.retain(|name, floor| name == "max_prepared_transactions" && *floor > 0);
             wanted.raise_to(&floors);
         }
@@ -67,16 +67,20 @@ impl Member {
         }
         // Each start may be with another C library: also one after a stop or for a minor version, where it serves on as before.
         if leads && instance.credentials_applied.is_some() {
-            keep_up_if_it_can(engine.server.as_ref(), look).await;
+            keep_up_if_it_can(engine.server.as_ref(), assignment).await;
         }
         Ok(engine)
     }
 
-    pub(crate) fn postgres(&self, look: &Look) -> Result<PostgresHost, StepError> {
-        self.host.postgres(&look.instance().settings.engine_version)
+    pub(crate) fn postgres(&self, assignment: &Assignment) -> Result<PostgresHost, StepError> {
+        self.host
+            .postgres(&assignment.instance().settings.engine_version)
     }
 
-    pub(crate) fn tools(&self, look: &Look) -> Result<PostgresTools, StepError> {
-        Ok(PostgresTools::new(self.postgres(look)?, self.paths.clone()))
+    pub(crate) fn tools(&self, assignment: &Assignment) -> Result<PostgresTools, StepError> {
+        Ok(PostgresTools::new(
+            self.postgres(assignment)?,
+            self.paths.clone(),
+        ))
     }
 }

@@ -8,9 +8,9 @@ use crate::api::clusters::parameter_group;
 use crate::api::instance::create::parameter_group_for;
 use crate::api::{Context, RdsError, Reply, Result, identifier, invalid, migration, refused};
 use crate::blue_green::{Deployment, Side, SideState, Stage, Target};
-use crate::catalogue::{family_of, find_class, is_minor_upgrade};
 use crate::decide::upgrade::default_group;
 use crate::model::{Instance, id_of_cluster};
+use crate::offerings::{family_of, find_class, is_minor_upgrade};
 
 /// Leaves space for the suffix.
 const NAME_CHARS_MAX: usize = 50;
@@ -22,13 +22,12 @@ fn letters(count: usize) -> String {
 pub(crate) async fn create(context: &Context<'_>) -> Reply {
     const NAME: &str = "BlueGreenDeploymentName";
     identifier::new_id(&context.params, NAME)?;
-    let (name, id) = (
-        context.params.required(NAME)?,
-        format!("bgd-{}", letters(16)),
-    );
+    let name = context.params.required(NAME)?;
+    let id = format!("bgd-{}", letters(16));
     migration::require_switchovers(context).await?;
     retry(|| async {
-        let (others, blue) = (context.list::<Deployment>().await?, source(context).await?);
+        let others = context.list::<Deployment>().await?;
+        let blue = source(context).await?;
         let is_in_the_way = |it: &Deployment| {
             it.name.eq_ignore_ascii_case(name)
                 || it.blue.resource_id == blue.resource_id()
@@ -98,7 +97,8 @@ async fn source(context: &Context<'_>) -> Result<Side> {
 }
 
 fn check_source(context: &Context<'_>, blue: &Side) -> Result<()> {
-    let (view, name) = (context.catalog().view(), blue.name());
+    let view = context.catalog().view();
+    let name = blue.name();
     let [unsupported, unavailable]: [fn(String) -> RdsError; 2] = match blue {
         Side::Instance(_) => [
             RdsError::SourceDatabaseNotSupported,

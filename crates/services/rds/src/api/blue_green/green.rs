@@ -79,7 +79,8 @@ fn adapt(context: &Context<'_>, target: &Target, class: &mut String, group: &mut
 }
 
 fn copy(context: &Context<'_>, original: &Instance) -> Result<Instance> {
-    let (params, settings) = (&context.params, &original.settings);
+    let params = &context.params;
+    let settings = &original.settings;
     let kind = params.text("TargetStorageType");
     let storage = Storage {
         kind: StorageType::parse(kind.unwrap_or(&settings.storage_type))?,
@@ -112,14 +113,12 @@ async fn of_instance(
     replicas: Vec<Stored<Instance>>,
 ) -> Result<Txn> {
     context.require_key(&blue.record.settings.recorded)?;
-    let (name, mut green) = (
-        deployment.green_name(&blue.id),
-        Instance {
-            source: Some(blue.id.clone()),
-            access: Access::ReadOnly,
-            ..copy(context, &blue.record)?
-        },
-    );
+    let name = deployment.green_name(&blue.id);
+    let mut green = Instance {
+        source: Some(blue.id.clone()),
+        access: Access::ReadOnly,
+        ..copy(context, &blue.record)?
+    };
     green.settings.backup_retention_days = 0;
     deployment.green.resource_id.clone_from(&green.resource_id);
     for replica in replicas {
@@ -158,7 +157,8 @@ async fn of_cluster(
     {
         return refused(format!("{member} doesn't apply to Aurora DB clusters."));
     }
-    let (source, name) = (&blue.record, deployment.green_name(&blue.id));
+    let source = &blue.record;
+    let name = deployment.green_name(&blue.id);
     context.require_key(&source.settings.recorded)?;
     let settings = ClusterSettings {
         master_secret: None,
@@ -179,13 +179,11 @@ async fn of_cluster(
     deployment.green.resource_id.clone_from(&green.resource_id);
     let mut txn = restore::cloned(blue);
     for (id, member) in &source.members {
-        let (name, mut member) = (
-            deployment.green_name(id),
-            ClusterMember {
-                endpoint: context.reserve_port(source.settings.port_asked)?,
-                ..member.unplaced(UnixMillis::now())
-            },
-        );
+        let name = deployment.green_name(id);
+        let mut member = ClusterMember {
+            endpoint: context.reserve_port(source.settings.port_asked)?,
+            ..member.unplaced(UnixMillis::now())
+        };
         if source.is_writer(id) {
             txn = txn
                 .insert(

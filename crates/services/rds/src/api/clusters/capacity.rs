@@ -6,8 +6,8 @@ use quorate_base::{NodeId, ZoneName};
 use quorate_control::Stored;
 
 use crate::api::{Context, RdsError, Result};
-use crate::catalogue::{Program, program_version};
 use crate::model::Host;
+use crate::offerings::{Program, program_version};
 
 /// Zones that a volume lies in.
 const ZONES: usize = 3;

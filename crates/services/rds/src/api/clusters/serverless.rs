@@ -13,7 +13,8 @@ const PAUSE_AFTER_S: std::ops::RangeInclusive<i64> = 300..=86_400;
 
 /// Takes the bounds that a request names into the settings.
 pub(super) async fn change(context: &Context<'_>, settings: &mut ClusterSettings) -> Result<()> {
-    let (params, old) = (&context.params, settings.scaling);
+    let params = &context.params;
+    let old = settings.scaling;
     let min = capacity(params, "MinCapacity")?.or(old.map(|old| old.min));
     let max = capacity(params, "MaxCapacity")?.or(old.map(|old| old.max));
     let pause_after_s = params.integer(&format!("{NAME}.SecondsUntilAutoPause"))?;

@@ -7,11 +7,11 @@ use quorate_base::{NodeId, ZoneName};
 use quorate_control::Stored;
 
 use crate::api::{Context, RdsError, Result};
-use crate::catalogue::{
+use crate::model::Host;
+use crate::offerings::{
     ApiEngine, Program, family_of, is_stand_in, lacks_modules, major_of, matches_version, nearest,
     program_version, series_of, split_family, version_asked, version_for, version_key,
 };
-use crate::model::Host;
 
 /// Sorts an engine's versions by program, and the older ones first.
 type VersionKey = (ApiEngine, Program, Vec<u64>);
@@ -235,7 +235,8 @@ impl Engines {
             .filter(|(_, (present, _))| Program::of_version(present) == program && can_run(present))
             .flat_map(|(_, (_, zones))| zones)
             .collect();
-        let (title, version) = (program.title(), program_version(version));
+        let title = program.title();
+        let version = program_version(version);
         if let Some(zone) = zone.filter(|zone| !able.contains(zone)) {
             return Err(RdsError::InsufficientCapacity(format!(
                 "No host of zone {zone} has {title} {version}. Install it there (quorate engine add {}:{version}), or choose \

@@ -7,8 +7,8 @@ use crate::api::engines::Engines;
 use crate::api::filter::Filters;
 use crate::api::instance::StorageType;
 use crate::api::{Context, Reply};
-use crate::catalogue::{ApiEngine, InstanceClass, all_classes, matches_version};
 use crate::clusters::model::Capacity;
+use crate::offerings::{ApiEngine, InstanceClass, all_classes, matches_version};
 
 /// The largest page that AWS gives of orderable options.
 const ORDERABLE_RECORDS_MAX: i64 = 10_000;

@@ -6,7 +6,7 @@ use quorate_wire::xml::Element;
 use crate::api::engines::Engines;
 use crate::api::filter::Filters;
 use crate::api::{Context, Reply};
-use crate::catalogue::{
+use crate::offerings::{
     ApiEngine, is_major_upgrade, is_minor_upgrade, lacks_modules, major_asked, major_of,
     matches_version, version_key,
 };

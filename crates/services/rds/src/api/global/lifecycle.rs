@@ -15,11 +15,11 @@ use crate::api::{
     Context, RdsError, Reply, Result, identifier, invalid, migration, ports, refused,
 };
 use crate::blue_green::{Deployment, Side};
-use crate::catalogue::{ApiEngine, Program};
 use crate::clusters::model::{Cluster, ClusterSettings, Lineage};
 use crate::clusters::records;
 use crate::global::GlobalCluster;
 use crate::model::{Host, Tag, resource_id};
+use crate::offerings::{ApiEngine, Program};
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
 
@@ -40,7 +40,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         };
         let mut global = GlobalCluster {
             name: name.clone(),
-            engine_version: settings.version_told().to_owned(),
+            engine_version: settings.reported_version().to_owned(),
             engine: settings.engine,
             database_name: settings.database_name,
             storage_encrypted: settings.storage_encrypted,

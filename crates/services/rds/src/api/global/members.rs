@@ -9,10 +9,10 @@ use crate::api::clusters::cluster::create::{check_free, insert, intent, settings
 use crate::api::clusters::restore::far_replica;
 use crate::api::far::Far;
 use crate::api::{Context, RdsError, Reply, Result, identifier, invalid, migration, refused};
-use crate::catalogue::matches_version;
 use crate::clusters::model::{Cluster, ClusterFollowing, Membership};
 use crate::clusters::records;
 use crate::global::{GlobalCluster, GlobalMember, leave, member_of};
+use crate::offerings::matches_version;
 
 /// As at AWS: a primary and ten secondaries.
 const MEMBERS_MAX: usize = 11;
@@ -151,7 +151,7 @@ async fn primary(context: &Context<'_>, global: &GlobalCluster) -> Result<Cluste
         ),
     )
     .await?;
-    if settings.version_told() != global.engine_version
+    if settings.reported_version() != global.engine_version
         && !matches_version(&settings.engine_version, &global.engine_version)
     {
         return refused(format!(

@@ -4,8 +4,8 @@ use quorate_base::ZoneName;
 use quorate_wire::query::Params;
 
 use crate::api::{Context, RdsError, Result, refused};
-use crate::catalogue::{ApiEngine, Program};
 use crate::model::SubnetGroup;
+use crate::offerings::{ApiEngine, Program};
 
 const PORTS: std::ops::RangeInclusive<i64> = 1_150..=65_535;
 const PASSWORD_CHARS: std::ops::RangeInclusive<usize> = 8..=128;

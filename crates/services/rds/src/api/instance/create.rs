@@ -16,7 +16,6 @@ use crate::api::{
     Context, RdsError, Reply, Result, identifier, option_group, ports, recorded, refused,
     subnet_group,
 };
-use crate::catalogue::{ApiEngine, Program, is_stand_in};
 use crate::clusters::model::MemberName;
 use crate::clusters::multi_az::endpoints;
 use crate::clusters::records::{member_endpoint_id, protocol_of};
@@ -24,6 +23,7 @@ use crate::decide::upgrade::default_group;
 use crate::model::{
     Instance, ParameterGroup, PasswordVerifier, Settings, StorageState, Tag, cluster_named,
 };
+use crate::offerings::{ApiEngine, Program, is_stand_in};
 
 /// `CreateDBInstance`.
 pub(crate) async fn create(context: &Context<'_>) -> Reply {

@@ -67,41 +67,41 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// An instance of its own, or a member of a cluster.
-struct Shown<'f> {
+struct InstanceView<'f> {
     id: &'f str,
     record: Cow<'f, Instance>,
     /// The cluster, and the member's promotion tier there.
     member: Option<(&'f str, u8)>,
 }
 
-impl Shown<'_> {
+impl InstanceView<'_> {
     fn cluster(&self) -> Option<&str> {
         self.member.map(|(cluster, _)| cluster)
     }
 }
 
-fn all(fleet: &Fleet) -> Vec<Shown<'_>> {
+fn all(fleet: &Fleet) -> Vec<InstanceView<'_>> {
     let of_their_own = fleet
         .instances
         .iter()
         .filter(|i| i.record.cluster.is_none());
-    let instances = of_their_own.map(|instance| Shown {
+    let instances = of_their_own.map(|instance| InstanceView {
         id: &instance.id,
         record: Cow::Borrowed(&instance.record),
         member: None,
     });
     let of_multi_az = fleet.instances.iter().flat_map(multi_az::as_instances);
-    let of_multi_az = of_multi_az.map(|its| Shown {
+    let of_multi_az = of_multi_az.map(|its| InstanceView {
         id: its.id,
         record: Cow::Owned(its.record),
         member: Some((its.cluster, multi_az::PROMOTION_TIER)),
     });
-    let members = fleet.members().map(|(cluster, id, member)| Shown {
+    let members = fleet.members().map(|(cluster, id, member)| InstanceView {
         id,
         record: Cow::Owned(as_instance(&cluster.record, member)),
         member: Some((&cluster.id, member.promotion_tier)),
     });
-    let mut all: Vec<Shown<'_>> = instances.chain(of_multi_az).chain(members).collect();
+    let mut all: Vec<InstanceView<'_>> = instances.chain(of_multi_az).chain(members).collect();
     all.sort_by_key(|instance| instance.id);
     all
 }

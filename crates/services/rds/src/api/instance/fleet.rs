@@ -9,7 +9,7 @@ use crate::api::{Context, RdsError, Result, subnet_group};
 use crate::clusters::model::{Cluster, ClusterMember};
 use crate::clusters::records::{member_endpoint_id, writer_endpoint_id};
 use crate::model::{
-    Desired, Follower, Following, Instance, Snapshot, Status, SubnetGroup, name_told,
+    Desired, Follower, Following, Instance, Snapshot, Status, SubnetGroup, reported_name,
 };
 
 /// All instances, clusters and subnet groups of a region.
@@ -51,7 +51,7 @@ impl Fleet {
     }
 
     /// The status of an instance as users are told it. Whatever they may ask of an available one they may while it is backed up.
-    pub(crate) fn status_told(&self, instance: &Instance) -> &'static str {
+    pub(crate) fn reported_status(&self, instance: &Instance) -> &'static str {
         let is_backed_up = self
             .snapshots
             .indexed(&instance.resource_id)
@@ -59,7 +59,7 @@ impl Fleet {
         if instance.status == Status::Available && is_backed_up {
             return "backing-up";
         }
-        instance.status_told()
+        instance.reported_status()
     }
 
     /// The identifiers of an instance's replicas, and the ARNs of those in other regions.
@@ -232,7 +232,7 @@ impl Fleet {
         let mut of_clusters = clusters.filter(|c| c.record.settings.subnet_group == group);
         of_instances
             .next()
-            .map(|instance| name_told(&instance.id))
+            .map(|instance| reported_name(&instance.id))
             .or_else(|| of_clusters.next().map(|cluster| cluster.id.as_str()))
     }
 

@@ -6,17 +6,17 @@ use crate::api::engines::Engines;
 use crate::api::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::api::instance::fleet::Fleet;
 use crate::api::instance::lifecycle::{takes_changes, write};
-use crate::api::instance::plan::Asked;
+use crate::api::instance::plan::ModifyRequest;
 use crate::api::instance::{check, tokens, upgrade, window};
 use crate::api::master_secret::MasterChange;
 use crate::api::{
     Context, RdsError, Reply, Result, identifier, option_group, ports, recorded, refused,
     subnet_group,
 };
-use crate::catalogue::{Program, is_downgrade, major_of, version_asked};
 use crate::clusters::model::MemberName;
 use crate::clusters::records::member_endpoint_id;
 use crate::model::Instance;
+use crate::offerings::{Program, is_downgrade, major_of, version_asked};
 
 /// `ModifyDBInstance`.
 pub(crate) async fn modify(context: &Context<'_>) -> Reply {
@@ -31,7 +31,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     let verifier = password.map(|password| program.verifier(password));
     let mut asked = asked(context)?;
     if let Some(port) = check::port(params, "DBPortNumber")? {
-        let (present, pending) = (instance.endpoint, instance.pending.endpoint);
+        let present = instance.endpoint;
+        let pending = instance.pending.endpoint;
         asked.endpoint = Some(ports::other_port(context, present, pending, port)?);
     }
     retry(|| async {
@@ -45,7 +46,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         let master = (context.secret_kind(), settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
         let master = MasterChange::asked(context, secret, master, program).await?;
-        let mut asked = Asked {
+        let mut asked = ModifyRequest {
             verifier: verifier.clone().or_else(|| master.verifier.clone()),
             master_secret: master.secret.clone(),
             ..asked.clone()
@@ -53,7 +54,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         let txn = refer(context, &fleet, &stored, &mut asked).await?;
         let txn = master.add_to(txn);
         let mut instance = stored.record.clone();
-        let (settings, pending) = (&mut instance.settings, &mut instance.pending);
+        let settings = &mut instance.settings;
+        let pending = &mut instance.pending;
         let members = context.instance_members();
         members.modify(&context.request, settings, pending)?;
         window::change(context, settings)?;
@@ -65,11 +67,11 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// The members of the request that can be checked without the instance.
-fn asked(context: &Context<'_>) -> Result<Asked> {
+fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
     let params = &context.params;
     let new_id =
         identifier::other_id(params, "NewDBInstanceIdentifier")?.map(|id| context.record_id(id));
-    Ok(Asked {
+    Ok(ModifyRequest {
         apply_immediately: params.flag("ApplyImmediately")?,
         allocated_storage_gib: check::amount(params, "AllocatedStorage")?,
         storage_type: params.text("StorageType").map(str::to_owned),
@@ -84,7 +86,7 @@ fn asked(context: &Context<'_>) -> Result<Asked> {
         new_id,
         parameter_group: params.text("DBParameterGroupName").map(str::to_owned),
         subnet_group: params.text("DBSubnetGroupName").map(str::to_owned),
-        ..Asked::default()
+        ..ModifyRequest::default()
     })
 }
 
@@ -94,7 +96,7 @@ async fn refer(
     context: &Context<'_>,
     fleet: &Fleet,
     stored: &Stored<Instance>,
-    asked: &mut Asked,
+    asked: &mut ModifyRequest,
 ) -> Result<Txn> {
     let settings = &stored.record.settings;
     let engine = settings.engine.as_str();
@@ -154,7 +156,7 @@ async fn take_version(
     context: &Context<'_>,
     fleet: &Fleet,
     stored: &Stored<Instance>,
-    asked: &mut Asked,
+    asked: &mut ModifyRequest,
 ) -> Result<Option<String>> {
     let settings = &stored.record.settings;
     let current = &settings.engine_version;
@@ -162,15 +164,14 @@ async fn take_version(
         return Ok(None);
     };
     let engines = Engines::read(context).await?;
-    let (from, allow_major) = (
-        (current.as_str(), settings.version_told()),
-        asked.allow_major,
-    );
+    let from = (current.as_str(), settings.reported_version());
+    let allow_major = asked.allow_major;
     if upgrade::keeps_stand_in(&engines, &settings.engine, from, version, allow_major)? {
         asked.version_asked = asked.engine_version.replace(current.clone());
         return Ok(None);
     }
-    let stands_for = Some(version.as_str()).filter(|v| !is_downgrade(settings.version_told(), v));
+    let stands_for =
+        Some(version.as_str()).filter(|v| !is_downgrade(settings.reported_version(), v));
     asked.version_asked = version_asked(current, stands_for);
     if asked.version_asked.is_some() {
         asked.engine_version = Some(current.clone());

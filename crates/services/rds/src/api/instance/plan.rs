@@ -13,7 +13,7 @@ use crate::model::{Instance, PasswordVerifier, PendingChanges, Settings};
 
 /// A request's changes beyond its plain members, checked as far as it can be without the instance.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Asked {
+pub(super) struct ModifyRequest {
     pub(super) apply_immediately: bool,
     pub(super) allocated_storage_gib: Option<u32>,
     pub(super) storage_type: Option<String>,
@@ -42,7 +42,7 @@ pub(super) struct Asked {
     pub(super) master_secret: Option<String>,
 }
 
-impl Asked {
+impl ModifyRequest {
     /// Applies the request to a copy of the stored instance.
     pub(super) fn plan(self, stored: &Stored<Instance>, instance: &mut Instance) -> Result<()> {
         if instance.source.is_some() {
@@ -92,7 +92,8 @@ impl Asked {
 
     /// Moves settings that need no work to the pending ones, where AWS lets them wait.
     fn postpone(&self, before: &Settings, instance: &mut Instance) {
-        let (settings, pending) = (&mut instance.settings, &mut instance.pending);
+        let settings = &mut instance.settings;
+        let pending = &mut instance.pending;
         for (name, is_named, waiting) in [
             (
                 "DBSubnetGroupName",
@@ -126,7 +127,8 @@ impl Asked {
 
     /// The upper size takes effect at once. Type and IOPS need no work, so they do too unless they wait for the window.
     fn change_storage(&self, instance: &mut Instance) -> Result<()> {
-        let (settings, pending) = (&mut instance.settings, &mut instance.pending);
+        let settings = &mut instance.settings;
+        let pending = &mut instance.pending;
         let touched = self.allocated_storage_gib.is_some()
             || self.storage_type.is_some()
             || self.iops.is_some()
@@ -184,7 +186,8 @@ impl Asked {
 
     fn change_pending(&self, id: &str, instance: &mut Instance) {
         let endpoint = instance.endpoint;
-        let (settings, pending) = (&instance.settings, &mut instance.pending);
+        let settings = &instance.settings;
+        let pending = &mut instance.pending;
         wait(
             &mut pending.engine_version,
             self.engine_version.as_ref(),

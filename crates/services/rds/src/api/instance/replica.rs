@@ -12,9 +12,9 @@ use crate::api::instance::{check, tokens};
 use crate::api::{
     Context, RdsError, Reply, Result, identifier, option_group, recorded, subnet_group,
 };
-use crate::catalogue::{Program, version_key};
 use crate::decide::upgrade::default_group;
 use crate::model::{Instance, Purpose, Recorded, Settings, id_of_cluster};
+use crate::offerings::{Program, version_key};
 use crate::regions::{arn_in, for_this_region};
 
 const SOURCE: &str = "SourceDBInstanceIdentifier";
@@ -173,7 +173,8 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
     recorded::change(context, &source.engine, &mut settings.recorded)?;
     check::license(params, &source.engine_version)?;
     tokens::check(context, &source.engine_version).await?;
-    let (engine, version) = (&source.engine, &source.engine_version);
+    let engine = &source.engine;
+    let version = &source.engine_version;
     if let Some(name) = params.text("DBParameterGroupName") {
         settings.parameter_group = parameter_group_for(context, name, engine, version).await?;
     }

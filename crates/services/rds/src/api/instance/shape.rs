@@ -12,10 +12,10 @@ use crate::api::master_secret::with_secret;
 use crate::api::members::INSTANCES;
 use crate::api::parameter_group::{instance_status, member_status};
 use crate::api::{Context, option_group, recorded, subnet_group};
-use crate::catalogue::Program;
 use crate::clusters::records::member_endpoint_id;
 use crate::decide::upgrade::can_follow;
-use crate::model::{Contact, Instance, Settings, Status, cluster_named, name_told};
+use crate::model::{Contact, Instance, Settings, Status, cluster_named, reported_name};
+use crate::offerings::Program;
 
 /// The zone id that clients expect of an endpoint's DNS name; there is no DNS here.
 pub(crate) const HOSTED_ZONE_ID: &str = "ZQUORATE";
@@ -40,7 +40,7 @@ pub(crate) fn db_instance(
         .field("DBInstanceIdentifier", id)
         .field("DbiResourceId", &instance.resource_id)
         .field("DBInstanceArn", context.arn("db", id))
-        .field("DBInstanceStatus", fleet.status_told(instance))
+        .field("DBInstanceStatus", fleet.reported_status(instance))
         .field_if(
             "InstanceCreateTime",
             has_time.then_some(instance.created_at),
@@ -82,7 +82,8 @@ fn with_place(
     id: &str,
     instance: &Instance,
 ) -> Element {
-    let (settings, topology) = (&instance.settings, &instance.topology);
+    let settings = &instance.settings;
+    let topology = &instance.topology;
     let zone = topology.primary_zone().or_else(|| settings.zone.clone());
     let standby = topology.standby().filter(|_| topology.primary.is_some());
     let standby_zone = standby
@@ -129,7 +130,7 @@ fn with_replication(element: Element, fleet: &Fleet, id: &str, instance: &Instan
             "ReadReplicaDBClusterIdentifier",
             fleet.clusters_following(instance),
         ))
-        .field_if(of_source, source.map(name_told))
+        .field_if(of_source, source.map(reported_name))
         .with(Element::list(
             "StatusInfos",
             replication_status(fleet, instance),

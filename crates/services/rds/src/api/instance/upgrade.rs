@@ -6,12 +6,12 @@ use quorate_control::Stored;
 use crate::api::engines::Engines;
 use crate::api::instance::fleet::Fleet;
 use crate::api::{Context, RdsError, Result, refused};
-use crate::catalogue::{
+use crate::decide::upgrade::{default_group, replicas_behind};
+use crate::model::{Host, Instance};
+use crate::offerings::{
     ApiEngine, Program, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_asked,
     major_of, matches_version, program_version, version_key,
 };
-use crate::decide::upgrade::{default_group, replicas_behind};
-use crate::model::{Host, Instance};
 
 const NEEDS_FLAG: &str =
     "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.";
@@ -92,7 +92,8 @@ pub(crate) fn keeps_stand_in(
     if !stays && !ends {
         return Ok(false);
     }
-    let (from, to) = (version_key(told), version_key(asked));
+    let from = version_key(told);
+    let to = version_key(asked);
     if to < from && !from.starts_with(&to) {
         return refused(format!(
             "Cannot find upgrade target from {told} with requested version {asked}."
@@ -190,7 +191,8 @@ pub(crate) async fn check_host(
     node: Option<&NodeId>,
     to: &str,
 ) -> Result<()> {
-    let (program, version) = (Program::of_version(to), program_version(to));
+    let program = Program::of_version(to);
+    let version = program_version(to);
     let Some(node) = node else {
         return Ok(());
     };

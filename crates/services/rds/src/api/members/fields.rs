@@ -31,7 +31,7 @@ holder!(Settings as it {
     "VpcSecurityGroupIds" => it.security_groups,
     _ => it.recorded,
 } computed {
-    "EngineVersion" => it.version_told().to_owned(),
+    "EngineVersion" => it.reported_version().to_owned(),
 });
 
 holder!(PendingChanges as it {
@@ -58,7 +58,7 @@ holder!(ClusterSettings as it {
     "VpcSecurityGroupIds" => it.security_groups,
     _ => it.recorded,
 } computed {
-    "EngineVersion" => it.version_told().to_owned(),
+    "EngineVersion" => it.reported_version().to_owned(),
 });
 
 holder!(PendingClusterChanges as it {

@@ -7,7 +7,7 @@ use quorate_wire::members::{
     Row, acted, checked, flag, list, moot, only, recorded, refused, words,
 };
 
-use crate::catalogue::find_class;
+use crate::offerings::find_class;
 
 /// The actions that create or modify a resource.
 pub(super) const SETS: &str = "CMRSP";

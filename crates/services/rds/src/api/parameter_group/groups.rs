@@ -13,8 +13,8 @@ use crate::api::engines::Engines;
 use crate::api::filter::Filters;
 use crate::api::parameter_group::kind::GroupKind;
 use crate::api::{Context, RdsError, Reply, Result, identifier, invalid, refused};
-use crate::catalogue::family_of;
 use crate::model::ParameterGroup;
+use crate::offerings::family_of;
 
 const DEFAULT_PREFIX: &str = "default.";
 
@@ -93,7 +93,8 @@ async fn insert<G: GroupKind>(context: &Context<'_>, name: String, group: Parame
 
 /// `CopyDBParameterGroup` and `CopyDBClusterParameterGroup`.
 pub(crate) async fn copy<G: GroupKind>(context: &Context<'_>) -> Reply {
-    let (params, kind) = (&context.params, G::ELEMENT);
+    let params = &context.params;
+    let kind = G::ELEMENT;
     let source = params.required(&format!("Source{kind}Identifier"))?;
     let source = source
         .strip_prefix(&context.arn(G::IN_ARN, ""))

@@ -101,7 +101,7 @@ fn setting(specs: &FamilySpecs, params: &Params<'_>) -> Result<(String, Paramete
             "The parameter ParameterValue must be provided for {name}."
         ))
     })?;
-    let ignored = specs.judge(&name, value)?;
+    let ignored = specs.validate(&name, value)?;
     // No restart is needed for a value that no engine gets.
     let is_passed = ignored
         .as_ref()

@@ -11,8 +11,8 @@ use crate::api::parameter_group::groups::{check_family, find};
 use crate::api::parameter_group::kind::GroupKind;
 use crate::api::parameter_group::spec::{self, FamilySpecs};
 use crate::api::{Context, Reply, invalid};
-use crate::catalogue::{Rule, find_default};
 use crate::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
+use crate::offerings::{Rule, find_default};
 
 /// The values that users set in a group, by parameter name.
 type Settings = BTreeMap<String, ParameterSetting>;

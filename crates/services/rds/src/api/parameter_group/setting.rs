@@ -5,8 +5,8 @@ use quorate_base::ZoneName;
 use crate::api::parameter_group::spec::{FamilySpecs, PRELOAD_PARAMETERS};
 use crate::api::parameter_group::value;
 use crate::api::{Result, invalid};
-use crate::catalogue::{PRELOAD_LIBRARIES, Rule, is_aws_name, major_of};
 use crate::model::{Ignored, ParameterSpec};
+use crate::offerings::{PRELOAD_LIBRARIES, Rule, is_aws_name, major_of};
 
 /// Quorate keeps so many for its own followers.
 const REPLICATION_LINKS_MIN: u32 = 25;
@@ -39,7 +39,7 @@ impl FamilySpecs {
     }
 
     /// Checks a value, and says why it has no effect, if it has none.
-    pub(super) fn judge(&self, name: &str, value: &str) -> Result<Option<Ignored>> {
+    pub(super) fn validate(&self, name: &str, value: &str) -> Result<Option<Ignored>> {
         let ignored = |why: &str| {
             Some(Ignored {
                 why: why.to_owned(),
@@ -98,7 +98,8 @@ impl FamilySpecs {
 
     /// A server does not start with a library that its host lacks.
     fn without_missing_libraries(&self, value: &str) -> Option<Ignored> {
-        let (mut loaded, mut reasons) = (Vec::new(), Vec::new());
+        let mut loaded = Vec::new();
+        let mut reasons = Vec::new();
         for asked in value
             .split(',')
             .map(str::trim)

@@ -9,11 +9,11 @@ use quorate_control::Stored;
 use crate::api::engines::Engines;
 use crate::api::parameter_group::described::parameters_of;
 use crate::api::{Context, RdsError, Result};
-use crate::catalogue::{
+use crate::model::{EngineVersion, Host, ParameterContext, ParameterSpec};
+use crate::offerings::{
     LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, Program, Rule, added_parameters, major_of,
     program_version, rule_of,
 };
-use crate::model::{EngineVersion, Host, ParameterContext, ParameterSpec};
 
 pub(super) const PRELOAD_PARAMETERS: [&str; 2] =
     ["shared_preload_libraries", "session_preload_libraries"];

@@ -2,8 +2,8 @@
 
 use crate::api::parameter_group::spec;
 use crate::api::{RdsError, Result, invalid};
-use crate::catalogue::{Program, evaluate, find_class, is_formula, lends_administrators_rights};
 use crate::model::ParameterSpec;
+use crate::offerings::{Program, evaluate, find_class, is_formula, lends_admin_privileges};
 
 /// The class that formulas are tried with.
 const SAMPLE_CLASS: &str = "db.t3.micro";
@@ -12,7 +12,7 @@ const VALUE_CHARS_MAX: usize = 4_096;
 /// Checks a value against a parameter's type, range and words. Numbers are in the parameter's own unit, as in
 /// RDS; numbers alone may be formulas.
 pub(super) fn check(program: Program, spec: &ParameterSpec, value: &str) -> Result<()> {
-    if lends_administrators_rights(&spec.name, value) {
+    if lends_admin_privileges(&spec.name, value) {
         return invalid(format!(
             "Invalid parameter value: {value} for: {}: it is the administrator's account",
             spec.name

@@ -89,7 +89,8 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 
 /// `DescribeDBProxyEndpoints`.
 pub(crate) async fn describe(context: &Context<'_>) -> Reply {
-    let (proxies, asked) = (store::select(context).await?, context.params.text(NAME));
+    let proxies = store::select(context).await?;
+    let asked = context.params.text(NAME);
     let all = proxies
         .iter()
         .flat_map(|proxy| proxy.record.endpoints.keys().map(move |name| (proxy, name)));

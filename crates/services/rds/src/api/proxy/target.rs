@@ -14,7 +14,8 @@ use crate::proxies::{Database, EngineFamily, Health, Proxy, ProxyGateway};
 /// `RegisterDBProxyTargets`.
 pub(crate) async fn register(context: &Context<'_>) -> Reply {
     retry(|| async {
-        let (stored, view) = (store::find(context).await?, context.catalog().view());
+        let stored = store::find(context).await?;
+        let view = context.catalog().view();
         let (name, is_cluster) = named(context)?;
         let database = match Database::named(view, &name, is_cluster)? {
             Some(database) => database,

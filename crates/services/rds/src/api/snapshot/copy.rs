@@ -32,7 +32,8 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
         if let Some(key) = far::key(context, is_far && settings.storage_encrypted)? {
             (settings.recorded.key, settings.storage_encrypted) = (Some(key), true);
         }
-        let (engine, version) = (&settings.engine, &settings.engine_version);
+        let engine = &settings.engine;
+        let version = &settings.engine_version;
         settings.option_group =
             option_group::asked(context, engine, version, settings.option_group.as_ref()).await?;
         let snapshot = Snapshot {
@@ -73,10 +74,8 @@ async fn original(context: &Context<'_>, name: &str) -> Result<(Snapshot, Txn)> 
     let Some(far) = Far::of(context, "snapshot:", name) else {
         let stored = read::find(context, name).await?;
         read::require_available(&stored)?;
-        let (txn, copied_from) = (
-            Txn::new().hold(&stored),
-            Some(context.arn("snapshot", &stored.id)),
-        );
+        let txn = Txn::new().hold(&stored);
+        let copied_from = Some(context.arn("snapshot", &stored.id));
         return Ok((
             Snapshot {
                 copied_from,

@@ -5,7 +5,7 @@ use quorate_control::{Txn, retry};
 use crate::api::migration::later_version;
 use crate::api::snapshot::{read, shape};
 use crate::api::{Context, RdsError, Reply};
-use crate::catalogue::is_minor_upgrade;
+use crate::offerings::is_minor_upgrade;
 
 /// `ModifyDBSnapshot`.
 pub(crate) async fn modify(context: &Context<'_>) -> Reply {
@@ -21,7 +21,10 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         }
         let mut snapshot = stored.record.clone();
         let settings = &mut snapshot.settings;
-        let from = (settings.engine_version.as_str(), settings.version_told());
+        let from = (
+            settings.engine_version.as_str(),
+            settings.reported_version(),
+        );
         match later_version(context, &settings.engine, from, asked).await? {
             Some(later) if is_minor_upgrade(from.0, &later.version) => {
                 (

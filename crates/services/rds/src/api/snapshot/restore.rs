@@ -8,9 +8,9 @@ use crate::api::instance::{check, derived_settings, window};
 use crate::api::migration::later_version;
 use crate::api::snapshot::read;
 use crate::api::{Context, RdsError, Reply, Result, identifier, refused};
-use crate::catalogue::{is_minor_upgrade, matches_version};
 use crate::decide::upgrade::default_group;
-use crate::model::{Instance, MajorUpgrade, Restore, Settings, Snapshot, name_told};
+use crate::model::{Instance, MajorUpgrade, Restore, Settings, Snapshot, reported_name};
+use crate::offerings::{is_minor_upgrade, matches_version};
 
 /// `RestoreDBInstanceFromDBSnapshot`. Master user and password are those of the snapshot.
 pub(crate) async fn restore(context: &Context<'_>) -> Reply {
@@ -39,7 +39,9 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
         let now = read::named(context).await?;
         read::require_available(&now)?;
         if now.record.resource_id != stored.record.resource_id {
-            return Err(RdsError::SnapshotNotFound(name_told(&now.id).to_owned()));
+            return Err(RdsError::SnapshotNotFound(
+                reported_name(&now.id).to_owned(),
+            ));
         }
         insert(context, &id, &instance, Txn::new().hold(&now)).await
     })
@@ -56,7 +58,7 @@ async fn upgraded_settings(
         .params
         .text("EngineVersion")
         .or(snapshot.upgraded_to.as_deref());
-    let from = (source.engine_version.as_str(), source.version_told());
+    let from = (source.engine_version.as_str(), source.reported_version());
     let Some(later) = later_version(context, &source.engine, from, asked).await? else {
         return Ok((settings(context, source).await?, None));
     };
@@ -94,7 +96,7 @@ pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result
     let current = &source.engine_version;
     if let Some(asked) = params
         .text("EngineVersion")
-        .filter(|asked| !matches_version(current, asked) && *asked != source.version_told())
+        .filter(|asked| !matches_version(current, asked) && *asked != source.reported_version())
     {
         return refused(format!(
             "Cannot find upgrade target from {current} with requested version {asked}."

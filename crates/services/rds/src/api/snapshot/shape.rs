@@ -8,8 +8,8 @@ use crate::api::far::Far;
 use crate::api::recorded::snapshot_key;
 use crate::api::subnet_group::vpc_of;
 use crate::api::{Context, option_group};
-use crate::catalogue::Program;
 use crate::model::{Settings, Snapshot, SnapshotStatus};
+use crate::offerings::Program;
 
 /// One snapshot as the API shows it.
 pub(super) fn snapshot(context: &Context<'_>, id: &str, snapshot: &Snapshot) -> Element {
@@ -89,7 +89,7 @@ pub(crate) fn source_fields(context: &Context<'_>, settings: &Settings) -> [Elem
     let takes_tokens = settings.iam_authentication;
     [
         Element::text("Engine", &settings.engine),
-        Element::text("EngineVersion", settings.version_told()),
+        Element::text("EngineVersion", settings.reported_version()),
         Element::text("LicenseModel", license),
         Element::text("MasterUsername", &settings.master_username),
         Element::text("Port", settings.port_asked),

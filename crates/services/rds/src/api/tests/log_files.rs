@@ -88,7 +88,8 @@ async fn hours_come_in_pages() {
     let hour = |n: u64| format!("{} {} 0\n", 495_000 + n, n * 9);
     let hours: String = (0..45).map(hour).collect();
     fs::write(folder.join("log/hours"), hours).unwrap();
-    let (mut seen, mut marker) = (Vec::new(), String::new());
+    let mut seen = Vec::new();
+    let mut marker = String::new();
     loop {
         let answer = world.ok(&format!("{LIST}&MaxRecords=20{marker}")).await;
         seen.extend(names(&answer).into_iter().map(str::to_owned));

@@ -55,10 +55,8 @@ async fn what_waits_at_aws_waits_although_it_has_no_effect() {
         ("CACertificateIdentifier", "rds-ca-rsa4096-g1"),
         ("StorageThroughput", "500"),
     ] {
-        let (pending, in_force) = (
-            format!("PendingModifiedValues/{name}"),
-            format!("DBInstance/{name}"),
-        );
+        let pending = format!("PendingModifiedValues/{name}");
+        let in_force = format!("DBInstance/{name}");
         let answer = world.ok(&format!("{MODIFY}&{name}={value}")).await;
         assert_eq!(answer.text(&pending), Some(value));
         assert_ne!(answer.text(&in_force), Some(value));

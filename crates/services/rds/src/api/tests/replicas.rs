@@ -24,7 +24,8 @@ async fn a_replica_takes_its_sources_settings_over() {
         answer.text("ReadReplicaSourceDBInstanceIdentifier"),
         Some("main")
     );
-    let (main, copy) = (world.instance("main").await, world.instance("copy").await);
+    let main = world.instance("main").await;
+    let copy = world.instance("copy").await;
     assert_eq!(copy.settings.master_verifier, main.settings.master_verifier);
     assert_eq!(copy.settings.class, "db.t3.small");
     assert!(!copy.settings.multi_az);

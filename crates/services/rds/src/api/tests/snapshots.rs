@@ -69,7 +69,8 @@ async fn a_restored_instance_has_the_accounts_of_the_snapshot_and_what_the_reque
     let restored = format!("{RESTORE}two&DBInstanceClass=db.m5.large&MultiAZ=true");
     let answer = world.ok(&restored).await;
     assert_eq!(answer.text("DBInstance/DBInstanceStatus"), Some("creating"));
-    let (one, two) = (world.instance("one").await, world.instance("two").await);
+    let one = world.instance("one").await;
+    let two = world.instance("two").await;
     assert_eq!(two.settings.master_verifier, one.settings.master_verifier);
     assert_eq!(
         (two.settings.class.as_str(), two.settings.multi_az),

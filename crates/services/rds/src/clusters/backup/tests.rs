@@ -47,7 +47,7 @@ fn one_node_archives_and_another_goes_on_at_once_when_it_is_lost() {
 
 #[test]
 fn an_attempt_that_failed_by_itself_is_followed_after_a_pause() {
-    let failed = attempt('c', Some("no room"));
+    let failed = attempt('c', Some("no space"));
     let early = archiver(Some(&failed), true, "abc", ARCHIVER_PAUSE_MS - 1);
     assert_eq!(early, ArchiverDecision::Wait);
     assert_eq!(

@@ -157,7 +157,7 @@ pub struct ClusterFailover {
 impl Cluster {
     /// Its status as users see it.
     #[must_use]
-    pub fn status_told(&self) -> &'static str {
+    pub fn reported_status(&self) -> &'static str {
         KeyLock::status(self.key_lock, self.status.as_str())
     }
 

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
-use crate::catalogue::{InstanceClass, find_class};
 use crate::clusters::model::{Cluster, ClusterMember};
 use crate::model::MemberState;
+use crate::offerings::{InstanceClass, find_class};
 
 /// The class of a member whose capacity follows its load.
 pub const SERVERLESS_CLASS: &str = "db.serverless";

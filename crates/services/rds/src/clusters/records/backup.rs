@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(log_archived(&begun, other, &next), None);
         assert_eq!(log_idle(&begun, other, NOW), None);
         assert_eq!(log_ended(&begun, other, ""), None);
-        let ended = log_ended(&more, OWN, "no room").unwrap();
+        let ended = log_ended(&more, OWN, "no space").unwrap();
         assert_eq!(log_idle(&ended, OWN, NOW), None);
     }
 }

@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 use quorate_base::Epoch;
 use quorate_control::{Endpoint, EndpointAddress, EndpointProtocol};
 
-use crate::catalogue::Program;
 use crate::clusters::model::{Cluster, CustomEndpointKind};
 use crate::model::Access;
 use crate::model::cluster_named;
+use crate::offerings::Program;
 
 /// The id of the cluster endpoint, which leads to the writer.
 #[must_use]

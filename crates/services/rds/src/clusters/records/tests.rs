@@ -144,8 +144,8 @@ fn an_agent_says_nothing_that_the_record_says_already() {
     assert_eq!(member_rebooted(&cluster, &at), None);
     let applied = ParametersApplied::default();
     assert_eq!(parameters_taken(&cluster, &at, &applied), None);
-    let failed = member_failed(&cluster, &at, "no room").unwrap();
-    assert_eq!(failed.status_detail.as_deref(), Some("m2: no room"));
+    let failed = member_failed(&cluster, &at, "no space").unwrap();
+    assert_eq!(failed.status_detail.as_deref(), Some("m2: no space"));
 }
 
 #[test]

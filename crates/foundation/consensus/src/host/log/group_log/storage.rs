@@ -9,7 +9,7 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{EntryPayload, ErrorVerb, LogState, OptionalSend, RaftLogId, RaftLogReader};
 
 use super::{GroupLog, failed};
-use crate::host::clock::Moment;
+use crate::host::clock::BootTime;
 use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BUSY_WITHIN, VOTE_TIMEOUT_MS};
 use crate::host::log::codec::{Kind, encode};
 use crate::host::log::writer::Write;
@@ -75,13 +75,13 @@ impl RaftLogStorage<Types> for GroupLog {
     /// Waits for promises to run out first, then for the disk: this is where a promise is kept.
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         loop {
-            let wait = self.guard().begin_vote(vote, Moment::now());
+            let wait = self.guard().begin_vote(vote, BootTime::now());
             if wait.is_zero() {
                 break;
             }
             tokio::time::sleep(wait.max(Duration::from_millis(1))).await;
         }
-        let began = Moment::now();
+        let began = BootTime::now();
         self.state().vote_settles_at = began + VOTE_SETTLES_MAX;
         self.shared
             .write(self.group, Write::Meta(Kind::Vote, encode(vote)))
@@ -90,7 +90,8 @@ impl RaftLogStorage<Types> for GroupLog {
             .barrier(self.group)
             .await
             .map_err(|e| unwritable(&e))?;
-        let (mut state, now) = (self.state(), Moment::now());
+        let mut state = self.state();
+        let now = BootTime::now();
         state.vote = Some(*vote);
         // The other side saves it too, and then the winner saves its victory.
         state.vote_settles_at = now + (now.since(began) * 2).min(VOTE_SETTLES_MAX);
@@ -149,7 +150,7 @@ impl RaftLogStorage<Types> for GroupLog {
                 state.cache.push(number, entry);
             }
             state.cache.trim(durable);
-            let now = Moment::now();
+            let now = BootTime::now();
             state.is_busy = now.since(state.appended_at) < BUSY_WITHIN;
             state.appended_at = now;
         };

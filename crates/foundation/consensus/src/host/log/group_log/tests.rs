@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
-use quorate_seal::Cipher;
+use quorate_cipher::Cipher;
 
 use super::*;
 use crate::host::applied::{Applied, FlushPace, Mark};
@@ -219,10 +219,10 @@ async fn a_vote_is_saved_only_once_a_promise_has_run_out() {
     let disk = Disk::new();
     let mut log = group(1, &disk.open());
     log.save_vote(&vote(1, 2)).await.unwrap();
-    let promised = Moment::now();
+    let promised = BootTime::now();
     assert!(log.guard().promise(vote(1, 2).leader_id, promised));
     log.save_vote(&vote(2, 7)).await.unwrap();
-    assert!(Moment::now().since(promised) >= crate::host::config::PROMISE);
+    assert!(BootTime::now().since(promised) >= crate::host::config::PROMISE);
     assert_eq!(log.vote(), vote(2, 7));
 }
 
@@ -239,7 +239,7 @@ async fn after_a_start_a_replica_keeps_its_vote_to_itself_and_does_not_lead() {
     drop(shared);
 
     let shared = disk.open();
-    let now = Moment::now();
+    let now = BootTime::now();
     let waits = |log: &GroupLog| log.guard().vote_waits(LeaderId::new(9, 1), now);
     let mut log = group(1, &shared);
     assert!(!waits(&log).is_zero());
@@ -302,7 +302,7 @@ async fn groups_do_not_see_each_other() {
 async fn entries_are_read_from_disk_when_memory_has_given_them_up() {
     let (_disk, mut log, _) = Builder.build().await.unwrap();
     S::feed_10_logs_vote_self(&mut log).await.unwrap();
-    log.0.cool(Moment::now() + Duration::from_secs(1));
+    log.0.cool(BootTime::now() + Duration::from_secs(1));
     assert!(log.0.state().cache.first().is_none());
     let indexes: Vec<u64> = log
         .try_get_log_entries(3..=9)
@@ -318,7 +318,8 @@ async fn entries_are_read_from_disk_when_memory_has_given_them_up() {
 async fn nothing_is_written_after_a_failed_sync() {
     let disk = Disk::new();
     let shared = disk.open();
-    let (mut one, mut other) = (group(1, &shared), group(2, &shared));
+    let mut one = group(1, &shared);
+    let mut other = group(2, &shared);
     one.save_vote(&vote(1, 2)).await.unwrap();
     disk.faults.fail_syncs();
     assert!(one.save_vote(&vote(2, 2)).await.is_err());

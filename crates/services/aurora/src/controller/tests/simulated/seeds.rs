@@ -9,7 +9,10 @@ fn number(name: &str, default: u64) -> u64 {
 
 #[tokio::test]
 async fn every_promise_is_kept_in_every_seed() {
-    let (from, mut epochs, mut promotions, mut pauses) = (number("FROM", 1), 0, 0, 0);
+    let from = number("FROM", 1);
+    let mut epochs = 0;
+    let mut promotions = 0;
+    let mut pauses = 0;
     for seed in from..from + number("SEEDS", 30) {
         let storage = run_seed(seed, None)
             .await
@@ -23,10 +26,8 @@ async fn every_promise_is_kept_in_every_seed() {
 
 #[tokio::test]
 async fn the_same_seed_is_the_same_run() {
-    let (one, other) = (
-        run_seed(3, None).await.unwrap(),
-        run_seed(3, None).await.unwrap(),
-    );
+    let one = run_seed(3, None).await.unwrap();
+    let other = run_seed(3, None).await.unwrap();
     assert_eq!((one.opened, one.rows), (other.opened, other.rows));
 }
 

@@ -152,7 +152,7 @@ impl Simulation {
     }
 
     async fn drive(&mut self, index: usize, cluster: &Cluster) -> Result<(), Breach> {
-        let [hears, looks, works, is_lucky] = [(); 4].map(|()| self.mostly());
+        let [hears, polls, works, is_lucky] = [(); 4].map(|()| self.mostly());
         let agent = &mut self.agents[index];
         if self.dead.contains(&agent.node) {
             return Ok(());
@@ -161,7 +161,7 @@ impl Simulation {
         if hears && is_heard {
             agent.view.clone_from(cluster);
         }
-        if looks {
+        if polls {
             agent.step(&self.region, &mut self.storage, is_lucky).await;
         }
         if works {
@@ -210,10 +210,8 @@ impl Simulation {
         if !self.chance.random_ratio(1, 10) {
             return;
         }
-        let (kind, id) = (
-            self.chance.random_range(0..8),
-            format!("m{}", self.chance.random_range(1..=3)),
-        );
+        let kind = self.chance.random_range(0..8);
+        let id = format!("m{}", self.chance.random_range(1..=3));
         let order =
             |cluster: &mut Cluster| match (cluster.status, cluster.members.get_mut(&id), kind) {
                 (ClusterStatus::Stopped, ..) => desire(

@@ -19,10 +19,8 @@ pub(in crate::api::tables) async fn create(
     context: &Context<'_>,
     fields: &Fields<'_>,
 ) -> Result<Value, ApiError> {
-    let (table, name) = (
-        required("TableName", fields.table(context, "TableName")?)?,
-        fields.text("BackupName")?,
-    );
+    let table = required("TableName", fields.table(context, "TableName")?)?;
+    let name = fields.text("BackupName")?;
     fields.all_known()?;
     check("BackupName", |violations, at| {
         violations.name(at, name);
@@ -101,17 +99,13 @@ pub(in crate::api::tables) async fn list(
     fields: &Fields<'_>,
 ) -> Result<Value, ApiError> {
     let table = fields.table(context, "TableName")?;
-    let (from, to) = (
-        fields.time("TimeRangeLowerBound")?,
-        fields.time("TimeRangeUpperBound")?,
-    );
+    let from = fields.time("TimeRangeLowerBound")?;
+    let to = fields.time("TimeRangeUpperBound")?;
     let kind = fields
         .choice("BackupType", &["USER", "SYSTEM", "AWS_BACKUP", "ALL"])?
         .unwrap_or("USER");
-    let (limit, after) = (
-        fields.count("Limit", PAGE_MAX)?,
-        fields.string("ExclusiveStartBackupArn")?,
-    );
+    let limit = fields.count("Limit", PAGE_MAX)?;
+    let after = fields.string("ExclusiveStartBackupArn")?;
     fields.all_known()?;
     let all = context.catalog().list::<Backup>().await?;
     let wanted = all.iter().map(|stored| &stored.record).filter(|backup| {

@@ -13,7 +13,7 @@ use crate::api::tables::backups::source;
 use crate::api::tables::read::named_table;
 use crate::backups::close;
 use crate::model::{
-    Backup, BackupKind, BackupMoment, BackupState, DAYS_MAX, TableRecord, TableStatus,
+    Backup, BackupKind, BackupPoint, BackupState, DAYS_MAX, TableRecord, TableStatus,
 };
 
 /// A table's continuous backup, if it has one.
@@ -89,7 +89,8 @@ async fn switch(
     name: &str,
     wanted: Option<BackupKind>,
 ) -> Result<(), Attempt> {
-    let (catalog, table) = (context.catalog(), source::table(context, name).await?);
+    let catalog = context.catalog();
+    let table = source::table(context, name).await?;
     match (
         backup_of(context, &table.record).await?,
         wanted,
@@ -150,7 +151,7 @@ impl Recoverable {
         &self,
         asked: Option<UnixMillis>,
         code: &'static str,
-    ) -> Result<BackupMoment, ApiError> {
+    ) -> Result<BackupPoint, ApiError> {
         let (earliest, _) = self.backup.record.window(UnixMillis::now());
         let moment = asked.unwrap_or(self.present);
         // Some SDKs send whole seconds, also of the earliest time that they were told.
@@ -161,7 +162,7 @@ impl Recoverable {
             );
             return Err(ApiError::dynamodb(code, why));
         }
-        Ok(BackupMoment {
+        Ok(BackupPoint {
             backup: self.backup.id.clone(),
             table_name: self.backup.record.table_name.clone(),
             moment: moment.max(earliest),

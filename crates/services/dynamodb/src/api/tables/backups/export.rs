@@ -12,7 +12,9 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::shown::seconds;
 use crate::api::tables::backups::continuous::Recoverable;
-use crate::api::tables::backups::transfer::{Asked, EXPORTS, TEXT_CHARS_MAX, answer, new_id};
+use crate::api::tables::backups::transfer::{
+    EXPORTS, TEXT_CHARS_MAX, TransferRequest, answer, new_id,
+};
 use crate::model::{DAY_MS, Export, Increment, Tally, Transfer, Way};
 
 const BAD_TIME: &str = "InvalidExportTimeException";
@@ -23,7 +25,7 @@ pub(in crate::api::tables) async fn export(
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let name = required("TableArn", fields.table(context, "TableArn")?)?;
-    let asked = Asked::read(body, fields, fields, "S3Prefix")?;
+    let asked = TransferRequest::read(body, fields, fields, "S3Prefix")?;
     let encoding = match fields.choice("ExportFormat", &["DYNAMODB_JSON", "ION"])? {
         Some("ION") => Encoding::Ion,
         _ => Encoding::Json,
@@ -40,7 +42,8 @@ pub(in crate::api::tables) async fn export(
         }
         let source = Recoverable::find(context, name).await?;
         context.require_key(&source.table)?;
-        let (of, mut increment) = (source.moment(moment, BAD_TIME)?, increment);
+        let of = source.moment(moment, BAD_TIME)?;
+        let mut increment = increment;
         if let Some(Increment { from, .. }) = &mut increment {
             *from = source.moment(Some(*from), BAD_TIME)?.moment;
             if !(1..=DAY_MS).contains(&of.moment.millis_since(*from)) {
@@ -55,10 +58,8 @@ pub(in crate::api::tables) async fn export(
             sse_algorithm: sse_algorithm.to_owned(),
             sse_key: sse_key.clone(),
         };
-        let (id, transfer) = (
-            new_id(),
-            asked.transfer(context.table_arn(name), &source.table, Way::Export(export)),
-        );
+        let id = new_id();
+        let transfer = asked.transfer(context.table_arn(name), &source.table, Way::Export(export));
         // See `backups::is_read`.
         let txn = Txn::new().replace(&source.backup, &source.backup.record);
         context.catalog().commit(txn.insert(&id, &transfer)).await?;
@@ -101,10 +102,8 @@ pub(super) fn shown(
     export: &Export,
     tally: Option<&Tally>,
 ) -> Value {
-    let (tally, moment) = (
-        tally.filter(|tally| tally.failure.is_none()),
-        seconds(export.of.moment),
-    );
+    let tally = tally.filter(|tally| tally.failure.is_none());
+    let moment = seconds(export.of.moment);
     json!({
         "ExportType": export.increment.map_or("FULL_EXPORT", |_| "INCREMENTAL_EXPORT"),
         "ExportFormat": export.encoding.name(),

@@ -10,7 +10,7 @@ use crate::api::constraints::{Fields, required};
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::backups::source::require_archive;
-use crate::api::tables::backups::transfer::{Asked, IMPORTS, answer, new_id};
+use crate::api::tables::backups::transfer::{IMPORTS, TransferRequest, answer, new_id};
 use crate::api::tables::create::{asked_table, insert};
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, Way};
@@ -24,7 +24,7 @@ pub(in crate::api::tables) async fn import(
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let part = |name| required(name, fields.structure(name, name)?);
-    let asked = Asked::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
+    let asked = TransferRequest::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
     let format = read_format(fields)?;
     let compression = match fields.choice("InputCompressionType", &["GZIP", "ZSTD", "NONE"])? {
         Some("GZIP") => Compression::Gzip,

@@ -16,7 +16,7 @@ use crate::api::tables::describe::table_description;
 use crate::api::tables::request::{IndexRequest, KeyRequest, SseRequest, Units, check_billing};
 use crate::api::tables::rules::{self, Owner};
 use crate::model::{
-    Backup, BackupMoment, BackupState, Billing, Filling, IndexStatus, KeyElement, TableClass,
+    Backup, BackupPoint, BackupState, Billing, Filling, IndexStatus, KeyElement, TableClass,
     TableRecord, Throughput,
 };
 
@@ -40,7 +40,7 @@ pub(in crate::api::tables) async fn from_backup(
             )
             .into());
         }
-        let from = BackupMoment {
+        let from = BackupPoint {
             backup: backup.id.clone(),
             table_name: record.table_name.clone(),
             moment: record.created_at(),
@@ -63,20 +63,16 @@ pub(in crate::api::tables) async fn to_point_in_time(
     context: &Context<'_>,
     fields: &Fields<'_>,
 ) -> Result<Value, ApiError> {
-    let (name, arn) = (
-        fields.table(context, "SourceTableName")?,
-        fields.string("SourceTableArn")?,
-    );
+    let name = fields.table(context, "SourceTableName")?;
+    let arn = fields.string("SourceTableArn")?;
     let far = arn.and_then(|arn| Far::of(context, arn));
     let source = name.xor(if far.is_some() {
         arn
     } else {
         fields.table(context, "SourceTableArn")?
     });
-    let (moment, latest) = (
-        fields.time("RestoreDateTime")?,
-        fields.boolean("UseLatestRestorableTime")?,
-    );
+    let moment = fields.time("RestoreDateTime")?;
+    let latest = fields.boolean("UseLatestRestorableTime")?;
     let target = Target::read(context, fields)?;
     let source = source.ok_or_else(|| {
         ApiError::invalid("Exactly one of SourceTableArn and SourceTableName must be specified")
@@ -91,7 +87,7 @@ pub(in crate::api::tables) async fn to_point_in_time(
             Some(far) => far.recoverable(context).await?,
             None => Recoverable::find(context, source).await?,
         };
-        let from = BackupMoment {
+        let from = BackupPoint {
             region: far.as_ref().map(|far| far.region.clone()),
             ..source.moment(moment, "InvalidRestoreTimeException")?
         };

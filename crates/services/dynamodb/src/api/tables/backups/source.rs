@@ -5,7 +5,7 @@ use quorate_control::{Stored, Txn};
 
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
-use crate::backups::fix_moment;
+use crate::backups::fix_point;
 use crate::model::{Backup, BackupKind, NodeHome, TableRecord, TableStatus};
 
 pub(super) fn no_table(name: &str) -> ApiError {
@@ -66,6 +66,6 @@ pub(super) async fn begin(
                 .insert(&backup.id(), &backup),
         )
         .await?;
-    let fixed = fix_moment(context.catalog(), &context.region.calls, &backup).await;
+    let fixed = fix_point(context.catalog(), &context.region.calls, &backup).await;
     Ok(fixed.map_err(ApiError::from)?)
 }

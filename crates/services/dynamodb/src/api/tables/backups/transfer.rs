@@ -79,10 +79,8 @@ impl Words {
         let table = fields
             .table(context, "TableArn")?
             .map(|name| context.table_arn(name));
-        let (limit, after) = (
-            fields.count(self.limit, PAGE_MAX)?,
-            fields.string("NextToken")?,
-        );
+        let limit = fields.count(self.limit, PAGE_MAX)?;
+        let after = fields.string("NextToken")?;
         fields.all_known()?;
         let mut all = context.catalog().list::<Transfer>().await?;
         all.retain(|one| {
@@ -104,19 +102,19 @@ impl Words {
 }
 
 /// What both kinds of request say.
-pub(super) struct Asked {
+pub(super) struct TransferRequest {
     token: Option<(String, String)>,
     place: BucketPlace,
 }
 
-impl Asked {
+impl TransferRequest {
     /// `place` has the members about the bucket, with the prefix under the name `prefix`.
     pub(super) fn read(
         body: &Bytes,
         fields: &Fields<'_>,
         place: &Fields<'_>,
         prefix: &str,
-    ) -> Result<Asked, ApiError> {
+    ) -> Result<TransferRequest, ApiError> {
         let bucket = place.text("S3Bucket")?.to_owned();
         if !is_bucket_name(&bucket) {
             return Err(ApiError::invalid(
@@ -126,7 +124,7 @@ impl Asked {
         let token = fields
             .bounded("ClientToken", TEXT_CHARS_MAX)?
             .map(|token| request_token(&token, body));
-        Ok(Asked {
+        Ok(TransferRequest {
             token: token.map(|token| (token.token, token.content)),
             place: BucketPlace {
                 bucket,

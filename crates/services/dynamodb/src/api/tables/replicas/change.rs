@@ -9,7 +9,7 @@ use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
 use crate::api::tables::delete::protected;
 use crate::api::tables::replicas::request::{Action, ReplicaRequest, Verb};
-use crate::global::{LOOK, Looked};
+use crate::global::{POLL, Polled};
 use crate::model::{Billing, Global, StreamView, TableRecord, TableStatus};
 
 /// Changes the replicas, and returns the table as the answer shows it.
@@ -181,15 +181,14 @@ impl Change<'_> {
 
     /// Whether the table is, or becomes, one in strong mode.
     fn check_mode(&self) -> Result<bool, ApiError> {
-        let (request, group) = (
-            self.request,
-            self.table.global.as_ref().map(|global| &global.group),
-        );
+        let request = self.request;
+        let group = self.table.global.as_ref().map(|global| &global.group);
         let is_strong = group
             .map(|group| group.is_strong)
             .or(request.is_strong)
             .unwrap_or(false);
-        let (creates, deletes) = (request.count(Verb::Create), request.count(Verb::Delete));
+        let creates = request.count(Verb::Create);
+        let deletes = request.count(Verb::Delete);
         let witnesses = request
             .actions
             .iter()
@@ -307,7 +306,7 @@ impl Change<'_> {
                 self.check_newcomer(action).await?;
             } else if action.verb == Verb::Delete
                 && has_table
-                && self.look(action).await?.is_protected
+                && self.inspect(action).await?.is_protected
             {
                 return Err(protected());
             }
@@ -316,8 +315,8 @@ impl Change<'_> {
     }
 
     async fn check_newcomer(&self, action: &Action) -> Result<(), ApiError> {
-        let looked = self.look(action).await?;
-        if looked.has_table && !action.is_witness {
+        let polled = self.inspect(action).await?;
+        if polled.has_table && !action.is_witness {
             return Err(self.exists());
         }
         let asked = self.request.actions.iter().map(|other| &other.region);
@@ -327,7 +326,7 @@ impl Change<'_> {
             .chain(asked)
             .chain([&self.context.region.name]);
         match regions.find(|region| {
-            **region != action.region && !looked.neighbours.contains(&region.to_string())
+            **region != action.region && !polled.neighbours.contains(&region.to_string())
         }) {
             Some(region) => Err(ApiError::validation(format!(
                 "Region {} has no link to {region}: see `quorate region link`",
@@ -337,13 +336,13 @@ impl Change<'_> {
         }
     }
 
-    async fn look(&self, Action { region, .. }: &Action) -> Result<Looked, ApiError> {
+    async fn inspect(&self, Action { region, .. }: &Action) -> Result<Polled, ApiError> {
         let links = &self.context.region.links;
         let why = match links
-            .call::<_, Result<Looked, Trouble>>(region, LOOK, &self.name)
+            .call::<_, Result<Polled, Trouble>>(region, POLL, &self.name)
             .await
         {
-            Ok(Ok(looked)) => return Ok(looked),
+            Ok(Ok(polled)) => return Ok(polled),
             Err(LinkError::Missing(_) | LinkError::GivenUp(_)) => {
                 return Err(ApiError::validation(format!(
                     "Region {region} is not supported. The latest version of global tables are only supported in the \

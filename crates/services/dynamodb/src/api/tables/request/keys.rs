@@ -51,7 +51,8 @@ impl KeyRequest<'_> {
     }
 
     fn shown(&self) -> String {
-        let (name, role) = (self.name.unwrap_or("null"), self.role.unwrap_or("null"));
+        let name = self.name.unwrap_or("null");
+        let role = self.role.unwrap_or("null");
         format!("KeySchemaElement(attributeName={name}, keyType={role})")
     }
 }

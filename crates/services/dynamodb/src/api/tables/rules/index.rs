@@ -170,7 +170,8 @@ fn one_local(
             "Index KeySchema does not have a range key for index: {name}"
         )));
     }
-    let (own, tables) = (&keys[0].name, &table.keys[0].name);
+    let own = &keys[0].name;
+    let tables = &table.keys[0].name;
     if own != tables {
         return Err(ApiError::invalid(format_args!(
             "Index KeySchema does not have the same leading hash key as table KeySchema for index: {name}. index hash \

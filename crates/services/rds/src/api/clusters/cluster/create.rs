@@ -16,7 +16,6 @@ use crate::api::members::AURORA_CLUSTERS;
 use crate::api::{
     Context, RdsError, Reply, Result, identifier, migration, ports, recorded, subnet_group,
 };
-use crate::catalogue::{AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program};
 use crate::clusters::model::{
     Cluster, ClusterEndpoints, ClusterSettings, ClusterStatus, ClusterUpgrades,
     PendingClusterChanges,
@@ -25,6 +24,7 @@ use crate::clusters::records;
 use crate::decide::upgrade::default_group;
 use crate::model::Access;
 use crate::model::{Desired, Instance, Tag, id_of_cluster};
+use crate::offerings::{AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program};
 
 /// `CreateDBCluster`.
 pub(crate) async fn create(context: &Context<'_>) -> Reply {
@@ -166,7 +166,8 @@ pub(crate) async fn settings(
 /// Sets the groups, zones, windows and port of a new or restored cluster. As at AWS, a restore does not inherit its groups.
 pub(crate) async fn complete(context: &Context<'_>, settings: &mut ClusterSettings) -> Result<()> {
     let params = &context.params;
-    let (engine, version) = (&settings.engine, &settings.engine_version);
+    let engine = &settings.engine;
+    let version = &settings.engine_version;
     let name = params.text_or("DBSubnetGroupName", subnet_group::DEFAULT_GROUP);
     let (name, subnets, _) = subnet_group::find(context, name).await?;
     settings.subnet_group = name;

@@ -24,7 +24,7 @@ const FILTERS: [&str; 5] = [
 ];
 
 /// A cluster as the API shows it, with what it may be asked for by.
-struct Shown {
+struct ClusterView {
     id: String,
     resource_id: String,
     engine: String,
@@ -60,7 +60,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     Ok(page.into_result("DBClusters", |cluster| cluster.element))
 }
 
-async fn of_aurora(context: &Context<'_>) -> Result<Vec<Shown>> {
+async fn of_aurora(context: &Context<'_>) -> Result<Vec<ClusterView>> {
     let all: Vec<Stored<Cluster>> = context.list().await?;
     let followers = context.list().await?;
     let backups = Backups::read(context).await?;
@@ -69,7 +69,7 @@ async fn of_aurora(context: &Context<'_>) -> Result<Vec<Shown>> {
         let restorable = backups.restorable(record, UnixMillis::now());
         let earliest = restorable.first().map(|stretch| stretch.earliest);
         let latest = restorable.last().map(|stretch| stretch.latest);
-        Shown {
+        ClusterView {
             id: id.clone(),
             resource_id: record.public_id().to_owned(),
             engine: record.settings.engine.clone(),
@@ -82,7 +82,7 @@ async fn of_aurora(context: &Context<'_>) -> Result<Vec<Shown>> {
     Ok(all.iter().map(show).collect())
 }
 
-async fn of_multi_az(context: &Context<'_>) -> Result<Vec<Shown>> {
+async fn of_multi_az(context: &Context<'_>) -> Result<Vec<ClusterView>> {
     let fleet = Fleet::read(context).await?;
     let backups = InstanceBackups::seen(context)?;
     let show = |Stored { id, record, .. }: &Stored<Instance>| {
@@ -90,7 +90,7 @@ async fn of_multi_az(context: &Context<'_>) -> Result<Vec<Shown>> {
         let (earliest, latest) = backups
             .window(&record.resource_id, &record.settings)
             .unzip();
-        Some(Shown {
+        Some(ClusterView {
             id: name.to_owned(),
             resource_id: record.resource_id.clone(),
             engine: record.settings.engine.clone(),

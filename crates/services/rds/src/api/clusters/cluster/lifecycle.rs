@@ -98,6 +98,6 @@ fn wrong_status(stored: &Stored<Cluster>, expected: &str) -> RdsError {
     RdsError::InvalidClusterState(format!(
         "DbCluster {} is in {} state but expected it to be one of {expected}.",
         stored.id,
-        stored.record.status_told()
+        stored.record.reported_status()
     ))
 }

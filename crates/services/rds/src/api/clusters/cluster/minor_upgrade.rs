@@ -2,11 +2,11 @@
 
 use crate::api::engines::Engines;
 use crate::api::{Context, RdsError, Result, refused};
-use crate::catalogue::{
-    ApiEngine, Program, is_downgrade, is_minor_upgrade, matches_version, program_version,
-};
 use crate::clusters::model::Cluster;
 use crate::model::Host;
+use crate::offerings::{
+    ApiEngine, Program, is_downgrade, is_minor_upgrade, matches_version, program_version,
+};
 
 /// The later minor version that a request asks for; none if it names no version, or one that the present version stands for.
 pub(super) async fn asked(context: &Context<'_>, cluster: &Cluster) -> Result<Option<String>> {
@@ -24,7 +24,7 @@ pub(super) async fn asked(context: &Context<'_>, cluster: &Cluster) -> Result<Op
         check_hosts(context, cluster, asked).await?;
         return Ok(Some(asked.to_owned()));
     }
-    if matches_version(current, asked) && !is_downgrade(settings.version_told(), asked) {
+    if matches_version(current, asked) && !is_downgrade(settings.reported_version(), asked) {
         return Ok(None);
     }
     refused(format!(
@@ -34,7 +34,8 @@ pub(super) async fn asked(context: &Context<'_>, cluster: &Cluster) -> Result<Op
 
 /// Checks that every member's host has this very version: a member would restart with its old one otherwise.
 async fn check_hosts(context: &Context<'_>, cluster: &Cluster, to: &str) -> Result<()> {
-    let (program, version) = (Program::of_version(to), program_version(to));
+    let program = Program::of_version(to);
+    let version = program_version(to);
     for (id, member) in &cluster.members {
         let Some(node) = &member.node else {
             continue;

@@ -13,14 +13,14 @@ use crate::api::instance::{Fleet, check, tokens, window};
 use crate::api::master_secret::MasterChange;
 use crate::api::members::AURORA_CLUSTERS;
 use crate::api::{Context, RdsError, Reply, Result, identifier, ports, recorded};
-use crate::catalogue::{Program, version_asked};
 use crate::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade};
 use crate::clusters::records::{self, writer_endpoint_id};
 use crate::model::PasswordVerifier;
+use crate::offerings::{Program, version_asked};
 
 /// The members of a request that can be checked without the cluster.
 #[derive(Clone, Default)]
-struct Asked {
+struct ModifyRequest {
     apply_now: bool,
     password: Option<String>,
     endpoint: Option<EndpointAddress>,
@@ -42,7 +42,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     if let Some(port) = check::port(params, "Port")? {
         let Stored { id, record, .. } = find(context, name).await?;
         let cluster = record;
-        let (present, pending) = (cluster.endpoints.writer, cluster.pending.endpoint);
+        let present = cluster.endpoints.writer;
+        let pending = cluster.pending.endpoint;
         asked.endpoint = Some(ports::other_port(context, present, pending, port)?);
         asked.other_endpoints = ports::others_of_cluster(context, &id, &cluster, port);
     }
@@ -84,7 +85,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         }
         let txn = master.add_to(refer(context, groups, &shown, &asked).await?);
         let mut cluster = stored.record.clone();
-        let (settings, pending) = (&mut cluster.settings, &mut cluster.pending);
+        let settings = &mut cluster.settings;
+        let pending = &mut cluster.pending;
         AURORA_CLUSTERS.modify(&context.request, settings, pending)?;
         recorded::change(context, &settings.engine, &mut settings.recorded)?;
         window::change(context, settings)?;
@@ -98,19 +100,19 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     .await
 }
 
-fn asked(context: &Context<'_>) -> Result<Asked> {
+fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
     let params = &context.params;
     let password = params.text("MasterUserPassword");
     password.map(check::password).transpose()?;
     let new_id = identifier::other_id(params, "NewDBClusterIdentifier")?;
     let text = |name: &str| params.text(name).map(str::to_owned);
-    Ok(Asked {
+    Ok(ModifyRequest {
         apply_now: params.flag("ApplyImmediately")?,
         password: password.map(str::to_owned),
         new_id,
         parameter_group: text("DBClusterParameterGroupName"),
         engine_version: text("EngineVersion"),
-        ..Asked::default()
+        ..ModifyRequest::default()
     })
 }
 
@@ -119,12 +121,13 @@ async fn refer(
     context: &Context<'_>,
     mut txn: Txn,
     stored: &Stored<Cluster>,
-    asked: &Asked,
+    asked: &ModifyRequest,
 ) -> Result<Txn> {
     let cluster = &stored.record;
     if let Some(name) = &asked.parameter_group {
         let settings = &cluster.settings;
-        let (engine, version) = (&settings.engine, &settings.engine_version);
+        let engine = &settings.engine;
+        let version = &settings.engine_version;
         let group = parameter_group::for_version(context, name, engine, version).await?;
         txn = txn.hold(&group.stored);
     }
@@ -143,7 +146,7 @@ async fn refer(
 }
 
 /// Puts what takes effect at once into the cluster's settings, and lets the rest wait.
-fn plan(asked: &Asked, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
+fn plan(asked: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
     let settings = &mut record.settings;
     if let Some(version) = &asked.engine_version {
         settings.version_asked = version_asked(&settings.engine_version, Some(version))

@@ -40,7 +40,7 @@ pub(super) fn db_cluster_among(
         .field("DBClusterIdentifier", id)
         .field("DbClusterResourceId", cluster.public_id())
         .field("DBClusterArn", context.arn("cluster", id))
-        .field("Status", cluster.status_told())
+        .field("Status", cluster.reported_status())
         .field("ClusterCreateTime", cluster.created_at);
     let restore = cluster.restore.as_ref();
     let percent = restore.map(|r| r.attempt.as_ref().map_or(0, |attempt| attempt.percent));
@@ -81,7 +81,8 @@ fn with_settings(element: Element, settings: &ClusterSettings) -> Element {
 }
 
 fn with_endpoints(element: Element, context: &Context<'_>, id: &str, cluster: &Cluster) -> Element {
-    let (endpoints, port) = (&cluster.endpoints, cluster.endpoints.writer.port);
+    let endpoints = &cluster.endpoints;
+    let port = cluster.endpoints.writer.port;
     let writer = context.host(&writer_endpoint_id(id), endpoints.writer);
     let reader = context.address(&reader_endpoint_id(id), endpoints.reader, port);
     let custom = endpoints.custom.iter();

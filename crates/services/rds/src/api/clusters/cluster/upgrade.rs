@@ -8,11 +8,11 @@ use crate::api::engines::Engines;
 use crate::api::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::api::instance::upgrade::{check_host, keeps_stand_in, target};
 use crate::api::{Context, RdsError, Result};
-use crate::catalogue::{family_of, is_of_other_format};
 use crate::clusters::model::{Cluster, ClusterUpgrade};
 use crate::decide::upgrade::default_group;
 use crate::global::GlobalCluster;
 use crate::model::MajorUpgrade;
+use crate::offerings::{family_of, is_of_other_format};
 
 const MEMBER_GROUP: &str = "DBInstanceParameterGroupName";
 
@@ -23,7 +23,8 @@ pub(super) async fn asked(
 ) -> Result<Option<(ClusterUpgrade, Txn)>> {
     let params = &context.params;
     let settings = &stored.record.settings;
-    let (engine, current) = (&settings.engine, settings.engine_version.as_str());
+    let engine = &settings.engine;
+    let current = settings.engine_version.as_str();
     let asked = params.text("EngineVersion");
     let allow_major = params.flag("AllowMajorVersionUpgrade")?;
     let Some(asked) = asked.filter(|asked| is_of_other_format(engine, current, asked)) else {
@@ -35,7 +36,7 @@ pub(super) async fn asked(
         };
     };
     let engines = Engines::read(context).await?;
-    let from = (current, settings.version_told());
+    let from = (current, settings.reported_version());
     let target = target(&engines, engine, from, asked, allow_major)?;
     let to = &target.version;
     check_line(context, stored).await?;
@@ -82,11 +83,15 @@ pub(super) async fn asked(
 
 /// Whether a request only changes the version that a stand-in reports.
 pub(super) async fn is_relabelled(context: &Context<'_>, cluster: &Cluster) -> Result<bool> {
-    let (params, settings) = (&context.params, &cluster.settings);
+    let params = &context.params;
+    let settings = &cluster.settings;
     let Some(asked) = params.text("EngineVersion") else {
         return Ok(false);
     };
-    let from = (settings.engine_version.as_str(), settings.version_told());
+    let from = (
+        settings.engine_version.as_str(),
+        settings.reported_version(),
+    );
     keeps_stand_in(
         &Engines::read(context).await?,
         &settings.engine,
@@ -116,7 +121,8 @@ fn next_group<'g>(
 
 /// Refuses clusters whose volume others go on from, or that go on from another one's, and those without an engine.
 async fn check_line(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<()> {
-    let (id, cluster) = (&stored.id, &stored.record);
+    let id = &stored.id;
+    let cluster = &stored.record;
     let refused = |why: String| Err(RdsError::InvalidClusterState(why));
     if cluster.replicates.is_some() {
         return refused(format!(

@@ -19,7 +19,7 @@ const FILTERS: [&str; 4] = [
 const STATUS: &str = "available";
 
 /// One endpoint with what filters ask of it.
-struct Shown {
+struct EndpointView {
     key: String,
     id: Option<String>,
     kind: &'static str,
@@ -36,7 +36,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         Some(name) => vec![cluster::find(context, name).await?],
         None => context.list().await?,
     };
-    let mut shown: Vec<Shown> = clusters.iter().flat_map(|c| all(context, c)).collect();
+    let mut shown: Vec<EndpointView> = clusters.iter().flat_map(|c| all(context, c)).collect();
     if let Some(name) = params.text("DBClusterEndpointIdentifier") {
         let name = Some(name.to_ascii_lowercase());
         shown.retain(|endpoint| endpoint.id == name);
@@ -60,8 +60,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     }))
 }
 
-fn all(context: &Context<'_>, cluster: &Stored<Cluster>) -> Vec<Shown> {
-    let built_in = shape::built_in(context, cluster).map(|(kind, fields)| Shown {
+fn all(context: &Context<'_>, cluster: &Stored<Cluster>) -> Vec<EndpointView> {
+    let built_in = shape::built_in(context, cluster).map(|(kind, fields)| EndpointView {
         key: format!("{}/{kind}", cluster.id),
         id: None,
         kind,
@@ -69,14 +69,14 @@ fn all(context: &Context<'_>, cluster: &Stored<Cluster>) -> Vec<Shown> {
         fields,
     });
     let custom = cluster.record.endpoints.custom.iter();
-    let custom = custom.map(|(name, endpoint)| Shown {
+    let custom = custom.map(|(name, endpoint)| EndpointView {
         key: format!("{}/a-{name}", cluster.id),
         id: Some(name.clone()),
         kind: "CUSTOM",
         custom_kind: Some(endpoint.kind.as_str()),
         fields: shape::custom(context, cluster, name, endpoint, STATUS),
     });
-    let mut all: Vec<Shown> = built_in.into_iter().chain(custom).collect();
+    let mut all: Vec<EndpointView> = built_in.into_iter().chain(custom).collect();
     all.sort_by(|a, b| a.key.cmp(&b.key));
     all
 }

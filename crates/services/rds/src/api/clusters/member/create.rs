@@ -13,13 +13,13 @@ use crate::api::option_group::default_of;
 use crate::api::{
     Context, RdsError, Reply, Result, identifier, invalid, ports, recorded, refused, subnet_group,
 };
-use crate::catalogue::{ApiEngine, matches_version};
 use crate::clusters::model::{
     Cluster, ClusterMember, ClusterStatus, MemberDesired, MemberName, PendingMemberChanges,
 };
 use crate::clusters::records;
 use crate::decide::upgrade::default_group;
 use crate::model::{Instance, MemberState, ParametersApplied, Recorded, Status, id_of_cluster};
+use crate::offerings::{ApiEngine, matches_version};
 
 /// A writer and fifteen readers.
 const MEMBERS_MAX: usize = 16;
@@ -54,7 +54,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     retry(|| async {
         let fleet = Fleet::read(context).await?;
         let stored = cluster::find(context, cluster_name).await?;
-        check_room(&fleet, &stored, &id)?;
+        check_space(&fleet, &stored, &id)?;
         let mut record = stored.record.clone();
         record.members.insert(id.clone(), member.clone());
         let name = MemberName {
@@ -72,7 +72,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     .await
 }
 
-fn check_room(fleet: &Fleet, stored: &Stored<Cluster>, id: &str) -> Result<()> {
+fn check_space(fleet: &Fleet, stored: &Stored<Cluster>, id: &str) -> Result<()> {
     if fleet.is_taken(id) {
         return Err(RdsError::InstanceAlreadyExists);
     }
@@ -109,7 +109,8 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
     check_like_cluster(params, cluster)?;
     params.required("DBInstanceClass")?;
     let settings = &cluster.record.settings;
-    let (engine, version) = (&settings.engine, &settings.engine_version);
+    let engine = &settings.engine;
+    let version = &settings.engine_version;
     let (_, group, _) = subnet_group::find(context, &settings.subnet_group).await?;
     let zone = params
         .text("AvailabilityZone")
@@ -172,7 +173,7 @@ pub(super) fn check_like_cluster(params: &Params<'_>, cluster: &Stored<Cluster>)
     let version = &settings.engine_version;
     if let Some(asked) = params.text("EngineVersion")
         && !matches_version(version, asked)
-        && asked != settings.version_told()
+        && asked != settings.reported_version()
     {
         return refused(format!(
             "The engine version that you requested for your DB instance ({asked}) does not match the engine version of \

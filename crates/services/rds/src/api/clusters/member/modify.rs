@@ -9,9 +9,9 @@ use crate::api::instance::create::{hold_parameter_group, parameter_group_for};
 use crate::api::instance::{Fleet, window};
 use crate::api::members::AURORA_INSTANCES;
 use crate::api::{Context, RdsError, Reply, Result, identifier, recorded, refused};
-use crate::catalogue::matches_version;
 use crate::clusters::model::{MemberName, MemberOrder};
 use crate::model::{Instance, Status};
+use crate::offerings::matches_version;
 
 /// `ModifyDBInstance` of a member.
 pub(crate) async fn modify(context: &Context<'_>) -> Reply {
@@ -22,11 +22,13 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         let fleet = Fleet::read(context).await?;
         let found = find(context, &fleet)?;
         let settings = &found.cluster.record.settings;
-        let (engine, version) = (&settings.engine, &settings.engine_version);
+        let engine = &settings.engine;
+        let version = &settings.engine_version;
         require_version(params, version)?;
         require_available(&found)?;
         check_like_cluster(params, found.cluster)?;
-        let (mut member, mut txn) = (found.member.clone(), Txn::new());
+        let mut member = found.member.clone();
+        let mut txn = Txn::new();
         if let Some(name) = params.text("DBParameterGroupName") {
             member.parameter_group = parameter_group_for(context, name, engine, version).await?;
             txn = hold_parameter_group(context, txn, &member.parameter_group).await?;

@@ -33,7 +33,8 @@ pub(crate) fn with_membership(element: Element, cluster: &str, promotion_tier: u
 
 /// The member as if it were an instance of its own, to be described. Its endpoint is told once it has run.
 pub(crate) fn as_instance(cluster: &Cluster, member: &ClusterMember) -> Instance {
-    let (id, settings) = (member.resource_id.clone(), settings(cluster, member));
+    let id = member.resource_id.clone();
+    let settings = settings(cluster, member);
     Instance {
         pending: PendingChanges {
             apply_now: member.pending.apply_now,

@@ -12,8 +12,8 @@ use crate::api::instance::StorageType;
 use crate::api::instance::fleet::id_of_kind;
 use crate::api::members::MULTI_AZ_CLUSTERS;
 use crate::api::{Context, RdsError, Reply, Result, instance, refused, snapshot};
-use crate::catalogue::ApiEngine;
 use crate::model::{Instance, Order, Snapshot, Status, id_of_cluster, told_of_cluster};
+use crate::offerings::ApiEngine;
 
 /// The names of members in requests for clusters, and their names in requests for instances.
 const WORDS: [(&str, &str); 10] = [

@@ -15,7 +15,7 @@ use crate::api::snapshot::snapshot_fields;
 use crate::api::{Context, recorded};
 use crate::clusters::records::{reader_endpoint_id, writer_endpoint_id};
 use crate::model::{
-    ClusterForm, Instance, Order, Role, Settings, Snapshot, Status, cluster_named, name_told,
+    ClusterForm, Instance, Order, Role, Settings, Snapshot, Status, cluster_named, reported_name,
 };
 
 /// AWS tells this of every DB instance of such a cluster.
@@ -28,12 +28,12 @@ pub(crate) fn db_cluster(
     id: &str,
     instance: &Instance,
 ) -> Element {
-    let name = name_told(id);
+    let name = reported_name(id);
     let fails_over = instance.order == Some(Order::RebootWithFailover);
     let status = if fails_over || instance.topology.failover.is_some() {
         "failing-over"
     } else {
-        fleet.status_told(instance)
+        fleet.reported_status(instance)
     };
     let element = Element::new("DBCluster")
         .field("DBClusterIdentifier", name)
@@ -111,7 +111,7 @@ fn with_form(
 fn pending_values(instance: &Instance) -> Option<Element> {
     let pending = &instance.pending;
     let password = pending.master_verifier.as_ref().map(|_| "****");
-    let new_id = pending.new_id.as_deref().map(name_told);
+    let new_id = pending.new_id.as_deref().map(reported_name);
     (!pending.is_empty()).then(|| {
         Element::new("PendingModifiedValues")
             .field_if("DBClusterIdentifier", new_id)
@@ -131,11 +131,12 @@ fn pending_values(instance: &Instance) -> Option<Element> {
 /// One snapshot as the API shows it.
 pub(crate) fn snapshot(context: &Context<'_>, id: &str, snapshot: &Snapshot) -> Element {
     let name = cluster_named(id).unwrap_or(id);
-    let (arn, zones) = (context.arn("cluster-snapshot", name), &context.region.zones);
+    let arn = context.arn("cluster-snapshot", name);
+    let zones = &context.region.zones;
     Element::new("DBClusterSnapshot")
         .field("DBClusterSnapshotIdentifier", name)
         .field("DBClusterSnapshotArn", arn)
-        .field("DBClusterIdentifier", name_told(&snapshot.instance))
+        .field("DBClusterIdentifier", reported_name(&snapshot.instance))
         .field("DbClusterResourceId", &snapshot.instance_resource_id)
         .field("ClusterCreateTime", snapshot.instance_created_at)
         .field("EngineMode", "provisioned")

@@ -10,9 +10,9 @@ use crate::api::instance::{Fleet, require_available};
 use crate::api::migration::require_current_nodes;
 use crate::api::snapshot::read;
 use crate::api::{Context, RdsError, Reply, Result};
-use crate::catalogue::{ApiEngine, Program, matches_version, program_version};
 use crate::clusters::model::{CREDENTIALS_OF_SOURCE, Cluster, ClusterSettings, ReplicationSource};
 use crate::model::{Recorded, Settings, Snapshot, Tag, resource_id};
+use crate::offerings::{ApiEngine, Program, matches_version, program_version};
 
 /// `RestoreDBClusterFromSnapshot` with the ARN of a DB snapshot.
 pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn: &str) -> Reply {

@@ -8,12 +8,12 @@ use crate::api::clusters::cluster;
 use crate::api::clusters::cluster::create::insert;
 use crate::api::clusters::restore::settings;
 use crate::api::{Context, RdsError, Reply, Result, invalid, moment, refused};
-use crate::catalogue::is_of_other_format;
 use crate::clusters::model::{
     Cluster, ClusterBackup, ClusterRestore, ClusterSettings, ClusterStatus, RestoreSource, Volume,
 };
 use crate::clusters::records;
 use crate::model::Desired;
+use crate::offerings::is_of_other_format;
 
 /// The types that are taken.
 const TYPES: [&str; 2] = ["full-copy", COPY_ON_WRITE];

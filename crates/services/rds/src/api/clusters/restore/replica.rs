@@ -15,12 +15,12 @@ use crate::api::clusters::restore::{from_instance, settings};
 use crate::api::far::{self, Far};
 use crate::api::global::require_no_member;
 use crate::api::{Context, RdsError, Reply, Result, refused};
-use crate::catalogue::PasswordVerifier;
 use crate::clusters::model::{
     Cluster, ClusterFollowing, ClusterRestore, ClusterStatus, ReplicationSource, RestoreSource,
     Volume,
 };
 use crate::model::{Contact, Follower, Instance, Tag};
+use crate::offerings::PasswordVerifier;
 use crate::regions::Wanted;
 
 /// The members that a replica inherits from its source.
@@ -135,10 +135,8 @@ async fn find_source(context: &Context<'_>, name: &str) -> Result<Stored<Cluster
 
 /// `PromoteReadReplicaDBCluster`.
 pub(crate) async fn promote(context: &Context<'_>) -> Reply {
-    let (here, far) = (
-        context.list::<Cluster>().await?,
-        context.list::<ClusterFollowing>().await?,
-    );
+    let here = context.list::<Cluster>().await?;
+    let far = context.list::<ClusterFollowing>().await?;
     let far = far.into_iter().map(|stored| stored.record.source);
     let clusters = here
         .into_iter()

@@ -4,11 +4,11 @@ use crate::api::clusters::cluster::create::{check_free, complete, intent};
 use crate::api::members::AURORA_CLUSTERS;
 use crate::api::migration::later_version;
 use crate::api::{Context, Result, identifier, invalid, refused};
-use crate::catalogue::{is_minor_upgrade, matches_version, version_asked};
 use crate::clusters::model::{
     Cluster, ClusterRestore, ClusterSettings, ClusterUpgrade, ClusterUpgrades,
 };
 use crate::model::{MajorUpgrade, Tag};
+use crate::offerings::{is_minor_upgrade, matches_version, version_asked};
 
 /// The identifier of the cluster that is to be made.
 pub(super) async fn new_id(context: &Context<'_>) -> Result<String> {
@@ -51,7 +51,7 @@ pub(super) async fn upgraded_settings(
     source: &ClusterSettings,
     asked: Option<&str>,
 ) -> Result<(ClusterSettings, ClusterUpgrades)> {
-    let from = (source.engine_version.as_str(), source.version_told());
+    let from = (source.engine_version.as_str(), source.reported_version());
     let mut upgrades = ClusterUpgrades::default();
     let Some(later) = later_version(context, &source.engine, from, asked).await? else {
         return Ok((settings(context, source).await?, upgrades));
@@ -90,7 +90,7 @@ fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
     }
     let current = &source.engine_version;
     match params.text("EngineVersion") {
-        Some(asked) if !matches_version(current, asked) && asked != source.version_told() => {
+        Some(asked) if !matches_version(current, asked) && asked != source.reported_version() => {
             refused(format!(
                 "Cannot find upgrade target from {current} with requested version {asked}."
             ))

@@ -9,7 +9,7 @@ use quorate_wire::xml::Element;
 use crate::api::clusters::snapshot::read::{find, require_available};
 use crate::api::{Context, RdsError, Reply, Result, invalid};
 use crate::clusters::model::ClusterSnapshot;
-use crate::model::name_told;
+use crate::model::reported_name;
 
 /// The only attribute.
 const RESTORE: &str = "restore";
@@ -69,7 +69,8 @@ pub(crate) async fn modify<S: SharedSnapshot>(context: &Context<'_>) -> Reply {
         ));
     }
     let values = |list: &str| params.list(list, "AttributeValue");
-    let (added, removed) = (values("ValuesToAdd"), values("ValuesToRemove"));
+    let added = values("ValuesToAdd");
+    let removed = values("ValuesToRemove");
     for value in added.iter().chain(&removed) {
         let is_account =
             value.len() == ACCOUNT_DIGITS && value.bytes().all(|byte| byte.is_ascii_digit());
@@ -109,6 +110,6 @@ fn to_element<S: SharedSnapshot>(context: &Context<'_>, id: &str, snapshot: &mut
         .field("AttributeName", RESTORE)
         .with(values);
     Element::new(result)
-        .field(identifier, name_told(id))
+        .field(identifier, reported_name(id))
         .with(Element::new(all).with(attribute))
 }

@@ -24,10 +24,8 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     retry(|| async {
         let (mut original, txn) = original(context, source).await?;
         context.require_key(&original.settings.recorded)?;
-        let (is_far, settings) = (
-            original.status == SnapshotStatus::Creating,
-            &mut original.settings,
-        );
+        let is_far = original.status == SnapshotStatus::Creating;
+        let settings = &mut original.settings;
         if let Some(key) = far::key(context, is_far && settings.storage_encrypted)? {
             if !settings.storage_encrypted {
                 return crate::api::refused(
@@ -72,10 +70,8 @@ async fn original(context: &Context<'_>, name: &str) -> Result<(ClusterSnapshot,
     let Some(far) = Far::of(context, "cluster-snapshot:", name) else {
         let stored = find(context, name).await?;
         require_available(&stored)?;
-        let (txn, copied_from) = (
-            Txn::new().hold(&stored),
-            Some(context.arn("cluster-snapshot", &stored.id)),
-        );
+        let txn = Txn::new().hold(&stored);
+        let copied_from = Some(context.arn("cluster-snapshot", &stored.id));
         return Ok((
             ClusterSnapshot {
                 copied_from,

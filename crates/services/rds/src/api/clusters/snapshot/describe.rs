@@ -12,7 +12,7 @@ use crate::api::clusters::snapshot::shape;
 use crate::api::filter::Filters;
 use crate::api::{Context, RdsError, Reply, Result, invalid};
 use crate::clusters::model::ClusterSnapshot;
-use crate::model::{Snapshot, cluster_named, name_told};
+use crate::model::{Snapshot, cluster_named, reported_name};
 
 const FILTERS: [&str; 5] = [
     "db-cluster-id",
@@ -73,7 +73,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// A snapshot as the API shows it, with what it may be asked for by.
-struct Shown {
+struct SnapshotView {
     id: String,
     cluster: String,
     cluster_resource_id: String,
@@ -82,11 +82,11 @@ struct Shown {
     element: Element,
 }
 
-async fn all(context: &Context<'_>) -> Result<Vec<Shown>> {
+async fn all(context: &Context<'_>) -> Result<Vec<SnapshotView>> {
     let of_aurora: Vec<Stored<ClusterSnapshot>> = context.list().await?;
     let of_aurora = of_aurora
         .into_iter()
-        .map(|Stored { id, record, .. }| Shown {
+        .map(|Stored { id, record, .. }| SnapshotView {
             element: shape::snapshot(context, &id, &record),
             kind: record.kind(),
             cluster: record.cluster,
@@ -98,16 +98,16 @@ async fn all(context: &Context<'_>) -> Result<Vec<Shown>> {
     let of_multi_az = of_multi_az
         .into_iter()
         .filter_map(|Stored { id, record, .. }| {
-            Some(Shown {
+            Some(SnapshotView {
                 element: multi_az::snapshot(context, &id, &record),
                 kind: record.kind(),
-                cluster: name_told(&record.instance).to_owned(),
+                cluster: reported_name(&record.instance).to_owned(),
                 cluster_resource_id: record.instance_resource_id,
                 engine: record.settings.engine,
                 id: cluster_named(&id)?.to_owned(),
             })
         });
-    let mut all: Vec<Shown> = of_aurora.chain(of_multi_az).collect();
+    let mut all: Vec<SnapshotView> = of_aurora.chain(of_multi_az).collect();
     all.sort_by(|a, b| a.id.cmp(&b.id));
     Ok(all)
 }

@@ -6,9 +6,9 @@ use quorate_wire::xml::Element;
 use crate::api::Context;
 use crate::api::recorded::snapshot_key;
 use crate::api::subnet_group::vpc_of;
-use crate::catalogue::Program;
 use crate::clusters::model::ClusterSnapshot;
 use crate::model::SnapshotStatus;
+use crate::offerings::Program;
 
 const GIB: u64 = 1 << 30;
 
@@ -34,7 +34,7 @@ pub(super) fn snapshot(context: &Context<'_>, id: &str, snapshot: &ClusterSnapsh
         .field("ClusterCreateTime", snapshot.cluster_created_at)
         .field("Engine", &settings.engine)
         .field("EngineMode", "provisioned")
-        .field("EngineVersion", settings.version_told())
+        .field("EngineVersion", settings.reported_version())
         .field(
             "LicenseModel",
             Program::of_version(&settings.engine_version).license(),

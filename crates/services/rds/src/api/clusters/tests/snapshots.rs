@@ -164,7 +164,8 @@ async fn a_copy_has_what_its_source_has_and_tags_of_its_own() {
     let source = answer.text("DBClusterSnapshot/SourceDBClusterSnapshotArn");
     assert_eq!(source, Some(arn));
     assert_eq!(answer.text("TagList/Tag/Value"), Some("a"));
-    let (twin, snap) = (world.snapshot("twin").await, world.snapshot("snap").await);
+    let twin = world.snapshot("twin").await;
+    let snap = world.snapshot("snap").await;
     assert_eq!(twin.record.image, snap.record.image);
     assert_ne!(twin.record.resource_id, snap.record.resource_id);
     let (_, code, _) = world.refused(&format!("{copy}twin")).await;

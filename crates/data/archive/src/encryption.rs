@@ -1,0 +1,276 @@
+//! Sealed objects. Their bytes are sealed in chunks, so that a part can be read alone, and their description names the key.
+//! Size and checksum are always those of the plain bytes.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use object_store::ObjectStoreExt;
+
+use quorate_cipher::{Cipher, Key, TRAILER_BYTES};
+
+use crate::description::{DataId, Description};
+use crate::error::is_not_found;
+use crate::folder::blocking;
+use crate::store::{Input, Source};
+use crate::{Archive, ArchiveError, ObjectName};
+
+const CHUNK_BYTES: usize = 64 << 10;
+const CHUNK: u64 = CHUNK_BYTES as u64;
+
+/// The keys of an archive.
+pub trait Keys: Send + Sync {
+    /// The key for a new object; none if it is stored as it is.
+    ///
+    /// # Errors
+    /// Why that is not known. The object is then not stored.
+    fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String>;
+
+    /// The keys that may have sealed an object.
+    ///
+    /// # Errors
+    /// Why they are not known.
+    fn all(&self) -> Result<Vec<Key>, String>;
+}
+
+/// The first key seals every object.
+impl Keys for Vec<Key> {
+    fn for_object(&self, _: &ObjectName) -> Result<Option<Key>, String> {
+        Ok(self.first().cloned())
+    }
+
+    fn all(&self) -> Result<Vec<Key>, String> {
+        Ok(self.clone())
+    }
+}
+
+/// The room that so many bytes from an object's start take.
+pub(crate) fn stored_bytes(plain_bytes: u64, is_encrypted: bool) -> u64 {
+    plain_bytes
+        + if is_encrypted {
+            plain_bytes.div_ceil(CHUNK) * TRAILER_BYTES as u64
+        } else {
+            0
+        }
+}
+
+/// Seals the part that begins at `at`, the start of a chunk.
+pub(crate) fn encrypt_part(cipher: &Cipher, at: u64, part: &[u8]) -> Bytes {
+    let mut out = Vec::with_capacity(stored_bytes(part.len() as u64, true) as usize);
+    for (number, chunk) in (at / CHUNK..).zip(part.chunks(CHUNK_BYTES)) {
+        cipher.encrypt_onto(&mut out, &number.to_le_bytes(), |out| {
+            out.extend_from_slice(chunk)
+        });
+    }
+    out.into()
+}
+
+fn open_part(cipher: &Cipher, at: u64, stored: &[u8]) -> Option<Bytes> {
+    let mut out = Vec::with_capacity(stored.len());
+    for (number, chunk) in (at / CHUNK..).zip(stored.chunks(CHUNK_BYTES + TRAILER_BYTES)) {
+        out.append(&mut cipher.decrypt(&number.to_le_bytes(), chunk).ok()?);
+    }
+    Some(out.into())
+}
+
+impl Archive {
+    /// A handle that seals and opens objects with these keys.
+    #[must_use]
+    pub fn with_keys(mut self, keys: impl Keys + 'static) -> Archive {
+        self.keys = Arc::new(keys);
+        self
+    }
+
+    /// Whether an object has the key that a new one named `to` would get. A copy keeps its source's key.
+    ///
+    /// # Errors
+    /// When the object is missing, or the archive or the keys cannot be read.
+    pub async fn has_key_for(
+        &self,
+        name: &ObjectName,
+        to: &ObjectName,
+    ) -> Result<bool, ArchiveError> {
+        Ok(self.described(name).await?.key == self.key_for(to)?.map(|key| key.id()))
+    }
+
+    /// Replaces an unsealed object by a sealed one. False if it was sealed already, or is another owner's.
+    ///
+    /// # Errors
+    /// As [`Archive::fetch_file`] and [`Archive::store_file`]. The object stays readable whatever happens.
+    pub async fn encrypt_object(&self, name: &ObjectName, key: &Key) -> Result<bool, ArchiveError> {
+        self.check_writable("sealing", name)?;
+        let old = self.described(name).await?;
+        if !self.owned().await?.contains(&old.data.mark()) {
+            return Ok(false);
+        }
+        let is_replaced = old.key.is_none() && self.replace(name, &old, key).await?;
+        // Also after an attempt that ended between the two steps.
+        if let Some(plain) = self.described(name).await?.replaces {
+            self.sync_way(&self.description_key(name)).await?;
+            match self.store().delete(&self.data_key(name, &plain)).await {
+                Err(error) if !is_not_found(&error) => {
+                    return Err(self.failed_write("sealing", name, error));
+                }
+                _ => {}
+            }
+        }
+        Ok(is_replaced)
+    }
+
+    /// Stores the bytes sealed, and has the description name those. False if the object has changed meanwhile.
+    async fn replace(
+        &self,
+        name: &ObjectName,
+        old: &Description,
+        key: &Key,
+    ) -> Result<bool, ArchiveError> {
+        let new = Description {
+            data: DataId::random(old.data.mark())?,
+            replaces: Some(old.data.clone()),
+            key: Some(key.id()),
+            info: old.info,
+        };
+        let input = Input::Object(Box::new(self.read(name, old).await?));
+        let mut source = Source::new(input, self.doing("sealing", name), Some(key.clone()));
+        let data = self.data_key(name, &new.data);
+        let meta = self.description_key(name);
+        self.upload(name, &data, &mut source).await?;
+        let checked = async {
+            self.sync_way(&data).await?;
+            // The only other copy is about to go.
+            let mut written = self.read(name, &new).await?;
+            while written.next().await?.is_some() {}
+            Ok(self.description(name).await?.as_ref() == Some(old))
+        }
+        .await;
+        if !matches!(checked, Ok(true)) {
+            self.discard(name, &data).await;
+            return checked;
+        }
+        let put = self.store().put(&meta, new.encode().into()).await;
+        put.map(|_| true)
+            .map_err(|error| self.failed_write("sealing", name, error))
+    }
+
+    pub(crate) fn key_for(&self, name: &ObjectName) -> Result<Option<Key>, ArchiveError> {
+        self.keys
+            .for_object(name)
+            .map_err(|detail| ArchiveError::Refused {
+                doing: self.doing("sealing", name),
+                detail,
+            })
+    }
+
+    /// Reads and opens a range of an object's plain bytes.
+    pub(crate) async fn read_range(
+        &self,
+        name: &ObjectName,
+        description: &Description,
+        range: Range<u64>,
+    ) -> Result<Bytes, ArchiveError> {
+        let Some(id) = &description.key else {
+            return self.read_stored(name, description, range).await;
+        };
+        let doing = self.doing("opening", name);
+        let keys = self.keys.all().map_err(|detail| ArchiveError::Refused {
+            doing: doing.clone(),
+            detail,
+        })?;
+        let key = keys
+            .into_iter()
+            .find(|key| key.id() == *id)
+            .ok_or_else(|| ArchiveError::NoKey { name: name.clone() })?;
+        let from = range.start / CHUNK * CHUNK;
+        let to = range
+            .end
+            .next_multiple_of(CHUNK)
+            .min(description.info.size_bytes);
+        let stored = self
+            .read_stored(
+                name,
+                description,
+                stored_bytes(from, true)..stored_bytes(to, true),
+            )
+            .await?;
+        match blocking(doing, move || {
+            Ok(open_part(&Cipher::new(key), from, &stored))
+        })
+        .await?
+        {
+            Some(plain) if plain.len() as u64 == to - from => {
+                Ok(plain.slice((range.start - from) as usize..(range.end - from) as usize))
+            }
+            _ => Err(ArchiveError::Corrupt {
+                name: name.clone(),
+                expected: description.info.to_string(),
+                found: String::from("bytes that do not match their authentication tag"),
+            }),
+        }
+    }
+
+    async fn read_stored(
+        &self,
+        name: &ObjectName,
+        description: &Description,
+        range: Range<u64>,
+    ) -> Result<Bytes, ArchiveError> {
+        match self
+            .store()
+            .get_range(&self.data_key(name, &description.data), range)
+            .await
+        {
+            Err(error) if is_not_found(&error) => Err(self.missing_data(name, description).await),
+            read => read.map_err(ArchiveError::store(self.doing("reading", name))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ArchiveConfig, PART_BYTES};
+
+    #[tokio::test]
+    async fn objects_are_encrypted_at_once_or_later_and_need_their_key() {
+        let folder = tempfile::tempdir().unwrap();
+        let shows_text = || {
+            std::process::Command::new("grep")
+                .args(["-rqaF", "plain text"])
+                .arg(folder.path())
+                .status()
+                .unwrap()
+                .success()
+        };
+        let key = Key::random();
+        let keyless = Archive::open(&ArchiveConfig::Folder(folder.path().to_owned())).unwrap();
+        let archive = keyless.clone().with_keys(vec![key.clone()]);
+        let text = Bytes::from("plain text.".repeat(PART_BYTES / 10));
+        for length in [11, CHUNK_BYTES, PART_BYTES - 1, PART_BYTES, text.len()] {
+            let [old, new, copy] =
+                ["old", "new", "copy"].map(|name| format!("{name}-{length}").parse().unwrap());
+            let bytes = text.slice(..length);
+            archive.store_bytes(&new, bytes.clone()).await.unwrap();
+            archive.copy(&new, &copy).await.unwrap();
+            keyless.store_bytes(&old, bytes.clone()).await.unwrap();
+            assert!(
+                shows_text() && archive.encrypt_object(&old, &key).await.unwrap() && !shows_text()
+            );
+            for name in [old, new, copy] {
+                assert!(!archive.encrypt_object(&name, &key).await.unwrap());
+                assert!(archive.fetch_bytes(&name).await.unwrap() == bytes);
+                assert_eq!(
+                    archive
+                        .fetch_part(&name, length as u64 - 7, 5)
+                        .await
+                        .unwrap()
+                        .1,
+                    bytes[length - 7..length - 2]
+                );
+                assert!(matches!(
+                    keyless.verify(&name).await,
+                    Err(ArchiveError::NoKey { .. })
+                ));
+            }
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! The means of confinement that a host grants, found by trying them.
+
+use std::io;
+use std::path::Path;
+
+use nix::sched::{CloneFlags, unshare};
+use nix::unistd::{AccessFlags, Uid, access, setresuid};
+use serde::{Deserialize, Serialize};
+
+use super::confinement::SYSTEM;
+use super::{Sandbox, file_rules, owners, system_calls};
+use crate::guard::GuardProgram;
+use crate::root::{self, Place};
+use crate::version_text::said_by;
+
+/// The versions of Landlock that cover truncation, signals, and Unix sockets with a path.
+const LANDLOCK_FILES: u8 = 3;
+const LANDLOCK_SIGNALS: u8 = 6;
+const LANDLOCK_SOCKETS: u8 = 9;
+
+/// The means that are in force. "No new privileges" always is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mechanisms {
+    /// Each resource has a user id of its own.
+    pub accounts: bool,
+    /// Each engine has a mount namespace, with only its folders and the programs.
+    pub mounts: bool,
+    /// Each engine has an IPC namespace.
+    pub ipc: bool,
+    /// The version of Landlock in use; 0 for none.
+    pub landlock: u8,
+    /// A filter refuses system calls that no engine needs.
+    pub seccomp: bool,
+}
+
+impl Mechanisms {
+    /// Has a guard try each of them on itself. Changes nothing on the host. Blocks for some milliseconds.
+    ///
+    /// # Errors
+    /// If the guard cannot be run.
+    pub fn probe(guard: &GuardProgram) -> io::Result<Mechanisms> {
+        Ok(serde_json::from_str(&said_by(&mut guard.probe())?)?)
+    }
+
+    /// Tries each of them on this process, which is of no use afterwards.
+    pub(crate) fn try_all() -> Mechanisms {
+        let can_add_users = Path::new("/usr/sbin/useradd").exists()
+            && access("/etc/passwd", AccessFlags::W_OK).is_ok();
+        let sandbox = Sandbox {
+            programs: SYSTEM.map(Into::into).to_vec(),
+            ..Sandbox::default()
+        };
+        let mounts = root::enter(&Place::default().view(&[], &[]), None, Some(&sandbox)).is_ok();
+        let ipc = mounts && unshare(CloneFlags::CLONE_NEWIPC).is_ok();
+        // A container with a user namespace of its own has few ids.
+        let last = Uid::from_raw(owners::IDS.end - 1);
+        Mechanisms {
+            accounts: Uid::effective().is_root()
+                && (mounts || can_add_users)
+                && setresuid(last, last, last).is_ok(),
+            mounts,
+            ipc,
+            landlock: file_rules::try_version(),
+            seccomp: system_calls::filters(false)
+                .and_then(|all| system_calls::apply(&all))
+                .is_ok(),
+        }
+    }
+
+    /// The name of each means, and whether it is in force.
+    #[must_use]
+    pub fn named(self) -> [(&'static str, bool); 6] {
+        [
+            ("an account for each resource", self.accounts),
+            ("mount namespaces", self.mounts),
+            ("IPC namespaces", self.ipc),
+            ("Landlock", self.landlock > 0),
+            ("seccomp", self.seccomp),
+            ("no new privileges", true),
+        ]
+    }
+
+    /// The things of other resources that an engine can still reach.
+    #[must_use]
+    pub fn gaps(self) -> Vec<&'static str> {
+        let hides_paths = self.accounts || self.mounts;
+        // The node would follow a symbolic link in an engine's folder.
+        let refuses_links = self.seccomp || self.landlock > 0;
+        let closed = [
+            (
+                "files",
+                refuses_links && (hides_paths || self.landlock >= LANDLOCK_FILES),
+            ),
+            ("file modes", hides_paths),
+            ("sockets", hides_paths || self.landlock >= LANDLOCK_SOCKETS),
+            (
+                "processes",
+                self.accounts || self.landlock >= LANDLOCK_SIGNALS,
+            ),
+            ("shared memory", self.accounts || self.ipc),
+        ];
+        closed
+            .into_iter()
+            .filter_map(|(thing, is_closed)| (!is_closed).then_some(thing))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_kernel_leaves_gaps_only_without_accounts() {
+        let gaps = |accounts, mounts, landlock| {
+            Mechanisms {
+                accounts,
+                mounts,
+                ipc: mounts,
+                landlock,
+                seccomp: true,
+            }
+            .gaps()
+        };
+        assert_eq!(gaps(true, false, 0), [""; 0]);
+        assert_eq!(gaps(false, true, 6), [""; 0]);
+        assert_eq!(gaps(false, true, 2), ["processes"]);
+        assert_eq!(
+            gaps(false, false, 6),
+            ["file modes", "sockets", "shared memory"]
+        );
+        assert_eq!(gaps(false, false, 0).len(), 5);
+    }
+}

@@ -1,0 +1,65 @@
+//! Reads the statements in a running server's own log, each one once.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+
+use quorate_engines::{EngineError, blocking};
+
+use crate::binlog::{LogReader, log_files};
+use crate::flavour::Flavour;
+use crate::running::RunningMysql;
+
+/// How far a server's own log was looked through.
+#[derive(Debug, Clone)]
+pub(crate) struct ScannedThrough {
+    file: String,
+    position: u64,
+}
+
+impl ScannedThrough {
+    /// For a server that has just started, and has begun a file for this run.
+    fn nothing(data: &Path) -> io::Result<ScannedThrough> {
+        Ok(ScannedThrough {
+            file: log_files(data)?.pop().unwrap_or_default(),
+            position: 0,
+        })
+    }
+
+    /// Goes on to the end of the log, and shows the statements on the way. Blocks.
+    fn go_on(&mut self, data: &Path, mut note: impl FnMut(&[u8])) -> io::Result<()> {
+        let files = log_files(data)?;
+        let from = files.iter().position(|file| *file == self.file);
+        for file in files.into_iter().skip(from.unwrap_or(0)) {
+            let start = if file == self.file { self.position } else { 0 };
+            let mut log = LogReader::open(&data.join(&file))?;
+            log.go_to(start)?;
+            log.each_statement(u64::MAX, 0, |statement| note(statement.text))?;
+            (self.file, self.position) = (file, log.position());
+        }
+        Ok(())
+    }
+}
+
+/// Has `find` read each statement since the last call, and `conclude` make the answer of what it found. After an error they are
+/// read again.
+pub(crate) async fn scan_through<Found: Ord + 'static, Answer: Send + 'static>(
+    server: &RunningMysql,
+    find: fn(Flavour, &[u8]) -> Option<Found>,
+    conclude: impl FnOnce(BTreeSet<Found>) -> io::Result<Answer> + Send + 'static,
+) -> Result<Answer, EngineError> {
+    let flavour = server.flavour();
+    let (data, mut held) = (server.paths().data(), server.scanned_through().lock().await);
+    let before = held.clone();
+    let polled = blocking(move || {
+        let mut at = before.map_or_else(|| ScannedThrough::nothing(&data), Ok)?;
+        let mut found = BTreeSet::new();
+        at.go_on(&data, |statement| found.extend(find(flavour, statement)))?;
+        Ok((at, conclude(found)?))
+    });
+    let (at, answer) = polled
+        .await
+        .map_err(EngineError::io("look through the binary log"))?;
+    *held = Some(at);
+    Ok(answer)
+}

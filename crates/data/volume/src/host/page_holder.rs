@@ -1,0 +1,98 @@
+//! Segments that keep only their log, and rely on a sibling's pages. `protocol::decide_pages` has the rule.
+
+use std::sync::Arc;
+
+use crate::calls::SegmentError;
+use crate::host::cell::{Cell, disk};
+use crate::host::segment_host::SegmentHost;
+use crate::protocol::{PagesDuty, PagesState, SegmentId, Sibling, decide_pages};
+
+impl SegmentHost {
+    /// Whether a segment keeps pages beside its log.
+    #[must_use]
+    pub fn has_pages(&self, segment: &SegmentId) -> bool {
+        self.store.has_pages(segment)
+    }
+
+    pub(super) fn pages_duty(&self, segment: &SegmentId) -> PagesDuty {
+        let cells: Vec<Arc<Cell>> = {
+            let cells = self.cells.read().expect("no holder panics");
+            let of_group = cells.range(segment.sibling(0)..=segment.sibling(u32::MAX));
+            of_group.map(|(_, cell)| cell.clone()).collect()
+        };
+        let siblings: Vec<Sibling> = cells
+            .iter()
+            .filter_map(|cell| self.as_sibling(cell))
+            .collect();
+        let layouts = self.layouts.read().expect("no holder panics");
+        let group = layouts
+            .get(&segment.volume)
+            .and_then(|layout| layout.groups.get(&segment.group));
+        let stays = |copy| group.is_some_and(|group| group.membership.keeps(copy));
+        let own = siblings.iter().find(|sibling| sibling.copy == segment.copy);
+        own.map_or(PagesDuty::Wait, |own| decide_pages(*own, &siblings, stays))
+    }
+
+    fn as_sibling(&self, cell: &Cell) -> Option<Sibling> {
+        let state = cell.lock();
+        let pages = match state.filling {
+            Some(_) => PagesState::Filling,
+            None if self.has_pages(&cell.id) => PagesState::Whole,
+            None => PagesState::Absent,
+        };
+        state.trouble.is_none().then(|| Sibling {
+            copy: cell.id.copy,
+            base: state.core.base(),
+            pages,
+        })
+    }
+
+    /// The segment that answers when this one is asked for pages.
+    pub(super) fn page_holder(&self, segment: &SegmentId) -> Result<Arc<Cell>, SegmentError> {
+        let cell = self.cell(segment)?;
+        if self.has_pages(segment) {
+            return Ok(cell);
+        }
+        match self.pages_duty(segment) {
+            PagesDuty::RelyOn(page_holder) => self.cell(&segment.sibling(page_holder.copy)),
+            _ => Err(SegmentError::Disk(String::from(
+                "the node has only the log of this group",
+            ))),
+        }
+    }
+
+    /// Drops a segment's pages, and the records that the keeper has in pages. The caller holds `Cell::rebasing`.
+    pub(super) async fn rely_on(
+        &self,
+        cell: &Arc<Cell>,
+        page_holder: Sibling,
+    ) -> Result<(), SegmentError> {
+        let has_pages = self.has_pages(&cell.id);
+        if !has_pages && page_holder.base <= cell.lock().core.base() {
+            return Ok(());
+        }
+        let known = self
+            .cell(&cell.id.sibling(page_holder.copy))?
+            .lock()
+            .core
+            .state()
+            .clone();
+        self.learn(cell, Some(&known.history), known.complete)
+            .await?;
+        let store = self.store.clone();
+        let segment = cell.id.clone();
+        let released = tokio::task::spawn_blocking(move || {
+            if has_pages {
+                store.clear_pages(&segment)?;
+            }
+            store.release_records(&segment, page_holder.base)?;
+            store.truncate_log()
+        });
+        released
+            .await
+            .expect("the store does not panic")
+            .map_err(|e| disk(&e))?;
+        cell.lock().core.rebase(page_holder.base);
+        Ok(())
+    }
+}

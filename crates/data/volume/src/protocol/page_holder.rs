@@ -1,0 +1,114 @@
+//! Which of a group's segments on one node keeps pages. Pure.
+//!
+//! Two sets of pages on one disk protect against little, and double the work. So one segment of a node, the **keeper**, has
+//! pages, and the others have only their log (SIGMOD 2018, section 4.2). All of them count in quorums.
+//!
+//! Invariant: a segment drops a record, or its pages, only when the keeper's pages have as much.
+
+use super::Lsn;
+
+/// A sound segment of the group on this node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sibling {
+    /// Its number in the group.
+    pub copy: u32,
+    /// Its last record that is in pages.
+    pub base: Lsn,
+    /// The state of its pages.
+    pub pages: PagesState,
+}
+
+/// Whether a segment has pages; the better keeper first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PagesState {
+    /// It has all pages up to its base.
+    Whole,
+    /// It is copying them from a peer.
+    Filling,
+    /// It has only its log.
+    Absent,
+}
+
+/// A segment's next step about pages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PagesDuty {
+    /// Turn its records into its own pages.
+    Coalesce,
+    /// Keep no pages, and drop the records up to this keeper's base.
+    RelyOn(Sibling),
+    /// Copy pages from a peer: no segment of this node has any.
+    Fetch,
+    /// A sibling is getting the pages.
+    Wait,
+}
+
+/// Decides for `own`, which is among `siblings`. No segment gives up pages for a keeper that may leave the group:
+/// `stays` says whether a copy is in every set of the membership.
+#[must_use]
+pub fn decide_pages(own: Sibling, siblings: &[Sibling], stays: impl Fn(u32) -> bool) -> PagesDuty {
+    let best = siblings
+        .iter()
+        .min_by_key(|sibling| (sibling.pages, sibling.copy));
+    let page_holder = best.filter(|best| best.copy != own.copy);
+    match (own.pages, page_holder) {
+        (PagesState::Whole, Some(page_holder))
+            if stays(page_holder.copy) && page_holder.base >= own.base =>
+        {
+            PagesDuty::RelyOn(*page_holder)
+        }
+        (PagesState::Whole, _) => PagesDuty::Coalesce,
+        (PagesState::Absent, None) => PagesDuty::Fetch,
+        (PagesState::Absent, Some(page_holder)) if page_holder.pages == PagesState::Whole => {
+            PagesDuty::RelyOn(*page_holder)
+        }
+        (PagesState::Absent | PagesState::Filling, _) => PagesDuty::Wait,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PagesState::{Absent, Filling, Whole};
+    use super::*;
+
+    /// Every state of three siblings.
+    fn nodes() -> impl Iterator<Item = Vec<Sibling>> {
+        (0..6_usize.pow(3)).map(|number| {
+            let sibling = |copy| {
+                let digit = number / 6_usize.pow(copy) % 6;
+                Sibling {
+                    copy,
+                    base: Lsn(digit as u64 / 3),
+                    pages: [Whole, Filling, Absent][digit % 3],
+                }
+            };
+            (0..3).map(sibling).collect()
+        })
+    }
+
+    #[test]
+    fn a_node_never_gives_up_its_newest_pages() {
+        for all in nodes() {
+            let whole = || all.iter().filter(|own| own.pages == Whole);
+            let kept =
+                whole().filter(|own| decide_pages(**own, &all, |_| true) == PagesDuty::Coalesce);
+            assert_eq!(
+                kept.map(|own| own.base).max(),
+                whole().map(|own| own.base).max()
+            );
+            assert!(whole().all(|own| decide_pages(*own, &all, |_| false) == PagesDuty::Coalesce));
+        }
+    }
+
+    #[test]
+    fn one_segment_fetches_pages_when_the_node_has_none() {
+        for all in nodes() {
+            let fetching = all
+                .iter()
+                .filter(|own| decide_pages(**own, &all, |_| true) == PagesDuty::Fetch);
+            assert_eq!(
+                fetching.count(),
+                usize::from(all.iter().all(|own| own.pages == Absent))
+            );
+        }
+    }
+}

@@ -1,0 +1,461 @@
+//! A node's part in the catalog's backup: every node checks the history, and the leader writes copies.
+//!
+//! Invariants
+//! - The catalog notes a copy's number and token before the copy is stored. So any other newest copy is another region's.
+//! - A node removes nothing from the archive, and continues no table's log, before it has checked that.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use futures_util::future::join_all;
+use tokio::sync::Mutex;
+
+use quorate_archive::{Archive, ObjectName, Owner};
+use quorate_base::{NodeId, RegionName, Revision};
+use quorate_control::{
+    AwaitedNodes, Catalog, CatalogError, Draft, Lease, NodeRecord, Replica, Stored, Txn, key_of,
+};
+use quorate_installation::reach::GatewayRegion;
+use quorate_region::Identity;
+use quorate_region::transport::Router;
+
+use crate::audit;
+use crate::copy::{CatalogCopy, folder_of, name_of};
+use crate::history::ArchiveHistory;
+use crate::services::lasting;
+
+const FLUSH: &str = "recovery.flush";
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+const COPY_EVERY: Duration = Duration::from_secs(2);
+/// The pace until the history is confirmed: backups of tables wait for that.
+const CHECK_EVERY: Duration = Duration::from_millis(500);
+/// A failure that passes sooner, as in an election, is not reported.
+const FAILING_MAX: Duration = Duration::from_secs(10);
+/// A reader falls back on an older copy if the newest is damaged.
+const COPIES_KEPT: usize = 5;
+
+/// Time between two checks that the archive still has the history, where no copy is due.
+const RECHECK_EVERY: Duration = Duration::from_secs(15);
+/// Time between two audits of the backups while no node starts and no archive changes.
+const AUDIT_EVERY: Duration = Duration::from_secs(600);
+/// A node's session has this key while its archive lacks the region's history.
+const LACKS_HISTORY: &str = "archive/lacks-history";
+
+/// Keeps a region's catalog backed up.
+pub struct CatalogArchiver {
+    region: RegionName,
+    first: ArchiveHistory,
+    catalog: Catalog,
+    voter: Option<Arc<Replica>>,
+    archive: Archive,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The history whose newest copy this process has found to be its own.
+    confirmed: Option<u32>,
+    /// The catalog as this process last stored it.
+    stored: Draft,
+    checked_at: Option<Instant>,
+    /// Whether the archive was empty, or older than the catalog, at that check.
+    lacks_history: bool,
+    /// How many copies that check found.
+    listed: usize,
+    /// Whether copies have vanished since the last audit. A copy that was on its way hides an emptied archive from `lacks_history`.
+    has_lost_copies: bool,
+}
+
+/// The leader's view of who writes to the archive. After a change of it, backups may be missing.
+#[derive(PartialEq)]
+struct Writers {
+    term: u64,
+    history: u32,
+    /// The nodes' records, which each start rewrites.
+    starts: Vec<Revision>,
+    /// The live nodes that do not report another archive.
+    with_history: Vec<NodeId>,
+}
+
+impl CatalogArchiver {
+    /// From here on, `archive` removes nothing until `run` has confirmed the history.
+    pub fn new(
+        identity: &Identity,
+        catalog: Catalog,
+        voter: Option<Arc<Replica>>,
+        archive: Archive,
+    ) -> Arc<CatalogArchiver> {
+        archive.set_owner(Owner {
+            mark: None,
+            owns: Err(String::from("the node has just started")),
+        });
+        Arc::new(CatalogArchiver {
+            region: identity.map.region.clone(),
+            first: ArchiveHistory::first(identity.root_pem()),
+            catalog,
+            voter,
+            archive,
+            state: Mutex::default(),
+        })
+    }
+
+    /// Answers [`flush`].
+    pub fn route(self: &Arc<Self>, router: &mut Router) {
+        let archiver = self.clone();
+        router.on(FLUSH, move |_, (): ()| {
+            let archiver = archiver.clone();
+            async move { archiver.step().await.map_err(|error| format!("{error:#}")) }
+        });
+    }
+
+    /// Works until the future is dropped. The node's session carries what an operator should know.
+    pub async fn run(self: Arc<Self>, lease: Lease) {
+        tokio::join!(self.copy_regularly(&lease), self.audit_regularly(&lease));
+    }
+
+    async fn audit_regularly(&self, lease: &Lease) {
+        let mut audited: Option<(Writers, Instant)> = None;
+        loop {
+            tokio::time::sleep(COPY_EVERY).await;
+            let Some(writers) = self.writers() else {
+                lease.warn("missing-backups", None);
+                continue;
+            };
+            if std::mem::take(&mut self.state.lock().await.has_lost_copies) {
+                audited = None;
+            }
+            let is_due = audited
+                .as_ref()
+                .is_none_or(|(then, at)| *then != writers || at.elapsed() > AUDIT_EVERY);
+            if is_due && self.state.lock().await.confirmed == Some(writers.history) {
+                match self.audit(lease).await {
+                    Ok(()) => audited = Some((writers, Instant::now())),
+                    Err(error) => {
+                        tracing::warn!(%error, "the backups were not compared with the archive");
+                        tokio::time::sleep(RECHECK_EVERY).await;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn audit(&self, lease: &Lease) -> anyhow::Result<()> {
+        let missing = audit::find_missing(&self.archive, self.catalog.view()).await?;
+        if !missing.is_empty() {
+            // If this node's whole archive has just gone, the other nodes have a say first.
+            self.state.lock().await.checked_at = None;
+            self.step().await?;
+            audit::set_aside(&self.catalog, &missing).await?;
+        }
+        audit::put_back(&self.archive, &self.catalog).await?;
+        lease.warn("missing-backups", audit::warning(self.catalog.view())?);
+        Ok(())
+    }
+
+    /// None unless this node leads.
+    fn writers(&self) -> Option<Writers> {
+        let sessions = self.voter.as_ref()?.sessions().ok()?;
+        let all = || sessions.sessions.iter();
+        let with_history =
+            all().filter(|session| session.alive && !session.observed.contains_key(LACKS_HISTORY));
+        Some(Writers {
+            term: sessions.term,
+            history: self.seen().ok()?.id,
+            starts: all()
+                .filter_map(|session| {
+                    self.catalog
+                        .view()
+                        .revision_of::<NodeRecord>(session.node.as_str())
+                })
+                .collect(),
+            with_history: with_history.map(|session| session.node.clone()).collect(),
+        })
+    }
+
+    async fn copy_regularly(&self, lease: &Lease) {
+        let mut worked_at = Instant::now();
+        loop {
+            let warning = match self.step().await {
+                Ok(()) => {
+                    worked_at = Instant::now();
+                    let borrows =
+                        self.leads() && self.seen().is_ok_and(|history| history.borrows());
+                    borrows.then(|| String::from(
+                        "Backups from before this region was restored, put back or given another archive are never removed. \
+                         If the original is gone for good, run `quorate region adopt-archive`.",
+                    ))
+                }
+                Err(error) => (worked_at.elapsed() > FAILING_MAX)
+                    .then(|| format!("The catalog is not backed up: {error:#}.")),
+            };
+            lease.warn("archive", warning);
+            let state = self.state.lock().await;
+            lease.observe(LACKS_HISTORY, state.lacks_history.then(Vec::new));
+            let is_confirmed = state.confirmed.is_some();
+            drop(state);
+            tokio::time::sleep(if is_confirmed {
+                COPY_EVERY
+            } else {
+                CHECK_EVERY
+            })
+            .await;
+        }
+    }
+
+    fn leads(&self) -> bool {
+        self.voter
+            .as_ref()
+            .is_some_and(|voter| voter.sessions().is_ok())
+    }
+
+    /// The history in this node's view.
+    fn seen(&self) -> Result<ArchiveHistory, CatalogError> {
+        let stored = self.catalog.view().read(ArchiveHistory::ID)?;
+        Ok(stored.map_or_else(|| self.first.clone(), |stored| stored.record))
+    }
+
+    async fn step(&self) -> anyhow::Result<()> {
+        let mut state = self.state.lock().await;
+        let done = self.check_and_copy(&mut state).await;
+        let history = self.seen()?;
+        let owns = match &done {
+            _ if state.confirmed == Some(history.id) => Ok(history.owns),
+            Ok(()) => Err(String::from("a new history has just begun")),
+            Err(error) => Err(format!("{error:#}")),
+        };
+        self.archive.set_owner(Owner {
+            mark: Some(history.id),
+            owns,
+        });
+        done
+    }
+
+    async fn check_and_copy(&self, state: &mut State) -> anyhow::Result<()> {
+        let seen = self.seen()?;
+        let is_due = self.leads()
+            && !lasting(Draft::of(self.catalog.view()))
+                .changes_since(&state.stored)
+                .is_empty();
+        let is_recent = state
+            .checked_at
+            .is_some_and(|at| at.elapsed() < RECHECK_EVERY);
+        if !is_due && is_recent && state.confirmed == Some(seen.id) {
+            return Ok(());
+        }
+        // In this order: the record then knows of every copy of its own that was listed.
+        let copies = self
+            .archive
+            .list(Some(&folder_of(&self.region, &seen)?))
+            .await?;
+        let stored = self
+            .catalog
+            .read::<ArchiveHistory>(ArchiveHistory::ID)
+            .await?;
+        let history = stored.as_ref().map_or(&self.first, |stored| &stored.record);
+        ensure!(history.id == seen.id, "the history has changed meanwhile");
+        state.checked_at = Some(Instant::now());
+        state.has_lost_copies |= copies.len() < state.listed.min(COPIES_KEPT - 1);
+        state.listed = copies.len();
+        // The newest copy that was noted may not be stored yet, but the one before it is.
+        let previous = seen
+            .before_last_copy()
+            .map(|before| name_of(&self.region, &before))
+            .transpose()?;
+        state.lacks_history = copies.last() < previous.as_ref();
+        if state.lacks_history {
+            state.confirmed = None;
+            // One host that has not mounted the archive must not cost the region its backups.
+            ensure!(
+                self.writers()
+                    .is_some_and(|writers| writers.with_history.is_empty()),
+                "{} lacks this region's backups. New ones begin once all nodes find that",
+                self.archive
+            );
+            return self
+                .fork(history, "the archive lacks this region's backups")
+                .await;
+        }
+        if self.is_foreign(history, copies.last()).await? {
+            state.confirmed = None;
+            return self
+                .fork(history, "the archive has a later state of this region")
+                .await;
+        }
+        // Before the copy: an archive that is full must still let old backups go.
+        state.confirmed = Some(history.id);
+        if !is_due {
+            return Ok(());
+        }
+        self.archive.set_owner(Owner {
+            mark: Some(history.id),
+            owns: Ok(history.owns.clone()),
+        });
+        state.stored = self.store(stored, copies.last()).await?;
+        for old in copies.iter().rev().skip(COPIES_KEPT - 1) {
+            if let Err(error) = self.archive.remove(old).await {
+                tracing::debug!(%error, "an old copy of the catalog stays");
+            }
+        }
+        Ok(())
+    }
+
+    async fn is_foreign(
+        &self,
+        history: &ArchiveHistory,
+        newest: Option<&ObjectName>,
+    ) -> anyhow::Result<bool> {
+        let noted = name_of(&self.region, history)?;
+        if newest != Some(&noted) {
+            return Ok(newest > Some(&noted));
+        }
+        let copy = CatalogCopy::fetch(&self.archive, &noted).await?;
+        Ok(copy.is_some_and(|copy| copy.token != history.token))
+    }
+
+    async fn fork(&self, history: &ArchiveHistory, why: &str) -> anyhow::Result<()> {
+        let before = Draft::of(self.catalog.view());
+        let is_current = before
+            .read::<ArchiveHistory>(ArchiveHistory::ID)?
+            .is_none_or(|seen| seen.id == history.id);
+        if !self.leads() || !is_current {
+            bail!("{why}");
+        }
+        let mut after = before.clone();
+        history.fork(&mut after, false)?;
+        self.catalog.commit(after.changes_since(&before)).await?;
+        tracing::warn!("{why}: a new history begins, with new backups");
+        Ok(())
+    }
+
+    /// Stores the next copy, or the one that was noted and never stored. Returns what is in it.
+    async fn store(
+        &self,
+        stored: Option<Stored<ArchiveHistory>>,
+        newest: Option<&ObjectName>,
+    ) -> anyhow::Result<Draft> {
+        let mut history = stored
+            .as_ref()
+            .map_or(&self.first, |stored| &stored.record)
+            .clone();
+        if history.copy == 0 || newest == Some(&name_of(&self.region, &history)?) {
+            (history.copy, history.token) = (history.copy + 1, rand::random());
+            let txn = match &stored {
+                Some(stored) => Txn::new().replace(stored, &history),
+                None => Txn::new().insert(ArchiveHistory::ID, &history),
+            };
+            self.catalog.commit(txn).await?;
+        }
+        let name = name_of(&self.region, &history)?;
+        let catalog = lasting(Draft::of(self.catalog.view()));
+        let region = self.region.clone();
+        let copied = catalog.clone();
+        let bytes =
+            tokio::task::spawn_blocking(move || CatalogCopy::encode(region, &history, copied))
+                .await??;
+        self.archive.store_bytes(&name, bytes.into()).await?;
+        Ok(catalog)
+    }
+}
+
+/// Has a region back its catalog up now, before it stops. A region that cannot do so stops all the same.
+pub async fn flush(region: &GatewayRegion) {
+    let voters = region.identity.map.voters();
+    let calls = voters.map(|node| {
+        region
+            .caller
+            .call::<(), ()>(&node.id, node.address, FLUSH, &(), FLUSH_TIMEOUT)
+    });
+    for error in join_all(calls).await.into_iter().filter_map(Result::err) {
+        tracing::info!(%error, "the catalog's last changes may not be in the archive");
+    }
+}
+
+/// Lets the controllers of a restored region begin once all its nodes have said what they offer. Returns when none is awaited.
+pub async fn await_nodes(catalog: Catalog) {
+    let has_started = |node: &str| {
+        let keys = [
+            key_of::<NodeRecord>(node),
+            key_of::<quorate_rds::model::Host>(node),
+            key_of::<quorate_elasticache::model::Host>(node),
+            key_of::<quorate_dynamodb::model::NodeHome>(node),
+        ];
+        keys.iter().all(|key| catalog.view().entry(key).is_some())
+    };
+    loop {
+        let step = match catalog.read::<AwaitedNodes>(AwaitedNodes::ID).await {
+            Ok(None) => return,
+            Ok(Some(awaited))
+                if awaited
+                    .record
+                    .0
+                    .iter()
+                    .all(|node| has_started(node.as_str())) =>
+            {
+                catalog.commit(Txn::new().remove(&awaited)).await.map(drop)
+            }
+            waiting => waiting.map(drop),
+        };
+        if let Err(error) = step {
+            tracing::debug!(%error, "the catalog is asked again");
+        }
+        tokio::time::sleep(CHECK_EVERY).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::copy::tests::{NAME, RELEASED, archive_with, history};
+
+    fn archiver(archive: &Archive, first: ArchiveHistory) -> CatalogArchiver {
+        CatalogArchiver {
+            region: "us-east-1".parse().unwrap(),
+            first,
+            catalog: Catalog::in_memory(),
+            voter: None,
+            archive: archive.clone(),
+            state: Mutex::default(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_history_is_not_confirmed_while_its_newest_copy_is_another_regions() {
+        // The archive has copy 9, with the token 99.
+        for (noted, token, is_own) in [(9, 99, true), (10, 1, true), (9, 1, false), (8, 99, false)]
+        {
+            let (_folder, archive) = archive_with(RELEASED).await;
+            let mut own = history(42, noted);
+            own.token = token;
+            let archiver = archiver(&archive, own);
+            assert_eq!(archiver.step().await.is_ok(), is_own, "{noted} {token}");
+            assert_eq!(archiver.state.lock().await.confirmed, is_own.then_some(42));
+        }
+    }
+
+    #[tokio::test]
+    async fn an_audit_is_due_when_only_the_newest_copy_is_left() {
+        for (listed, is_due) in [(1, false), (COPIES_KEPT, true)] {
+            let (_folder, archive) = archive_with(RELEASED).await;
+            let archiver = archiver(&archive, history(42, 10));
+            archiver.state.lock().await.listed = listed;
+            archiver.step().await.unwrap();
+            assert_eq!(archiver.state.lock().await.has_lost_copies, is_due);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_copy_that_was_noted_and_never_stored_keeps_its_number() {
+        for noted in [9, 10] {
+            let (_folder, archive) = archive_with(RELEASED).await;
+            let archiver = archiver(&archive, history(42, noted));
+            archiver
+                .store(None, Some(&NAME.parse().unwrap()))
+                .await
+                .unwrap();
+            let seen = archiver.seen().unwrap();
+            let copies = CatalogCopy::newest(&archive).await.unwrap();
+            assert_eq!((seen.copy, seen.token), (10, copies[0].token));
+        }
+    }
+}

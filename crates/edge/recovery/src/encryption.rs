@@ -1,0 +1,226 @@
+//! Which objects of the archive are sealed, and with which key.
+//!
+//! Invariants
+//! - The key is derived from the operator's. A region without that one seals nothing: nobody could open it after a disaster.
+//! - Nothing is sealed before every node reads sealed objects.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_archive::{Archive, Keys, ObjectName};
+use quorate_cipher::Key;
+use quorate_control::{
+    Catalog, CatalogError, Draft, Lease, NodeRecord, Record, Replica, Txn, View,
+};
+
+use crate::copy::{CatalogCopy, ROOT};
+use crate::key::ArchiveEncryption;
+use crate::objects::names;
+use crate::services::{Listed, SERVICES, listed};
+
+const POLL_EVERY: Duration = Duration::from_secs(10);
+/// Requests to a bucket cost money.
+const RETRY_AFTER: Duration = Duration::from_secs(300);
+const SUBJECT: &str = "unsealed backups";
+
+/// The keys that a region's catalog holds.
+pub struct RegionKeys(pub View);
+
+impl RegionKeys {
+    /// The key for new objects, once the region seals any.
+    pub(crate) fn current(&self) -> Result<Option<Key>, CatalogError> {
+        let all_read = self
+            .0
+            .find(|node: &NodeRecord| !node.reads_sealed)?
+            .is_none();
+        Ok(self.known()?.into_iter().next().filter(|_| all_read))
+    }
+
+    fn known(&self) -> Result<Vec<Key>, CatalogError> {
+        Ok(self
+            .0
+            .read::<ArchiveEncryption>(ArchiveEncryption::ID)?
+            .map(|stored| stored.record.object_keys())
+            .unwrap_or_default())
+    }
+
+    fn choose(&self, name: &str) -> Result<Option<Key>, CatalogError> {
+        for service in SERVICES {
+            if service.is_unencrypted(&self.0, name)? {
+                return Ok(None);
+            }
+        }
+        // A copy of the catalog has a seal of its own, around all but the list of backups.
+        Ok(self
+            .current()?
+            .filter(|_| name.split('/').next() != Some(ROOT)))
+    }
+}
+
+impl Keys for RegionKeys {
+    fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String> {
+        self.choose(name.as_str())
+            .map_err(|error| error.to_string())
+    }
+
+    fn all(&self) -> Result<Vec<Key>, String> {
+        self.known().map_err(|error| error.to_string())
+    }
+}
+
+/// The keys of the objects of those regions whose copies the operator's key opens.
+pub fn keys_of_copies(copies: &[CatalogCopy], key: &Key) -> anyhow::Result<Vec<Key>> {
+    let mut keys = Vec::new();
+    for copy in copies.iter().filter(|copy| copy.opens_with(key)) {
+        keys.extend(
+            copy.open(key)?
+                .read(ArchiveEncryption::ID)?
+                .iter()
+                .flat_map(ArchiveEncryption::object_keys),
+        );
+    }
+    Ok(keys)
+}
+
+/// The backups in which no unsealed object was found. They are not looked at again.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct EncryptedBackups(BTreeSet<String>);
+
+impl Record for EncryptedBackups {
+    const TABLE: &'static str = "region/sealed-backups";
+    const VERSION: u32 = 1;
+}
+
+/// Seals the backups of encrypted resources that were stored unsealed, while `voter` leads: those of an older release, and those
+/// that an encrypted copy shares with its source. Works until the future is dropped.
+pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: Lease) {
+    let catalog = voter.catalog();
+    let mut settled_at = None;
+    let mut failures = 0;
+    loop {
+        tokio::time::sleep((POLL_EVERY * (failures + 1)).min(RETRY_AFTER)).await;
+        let revision = Some(catalog.view().revision());
+        if voter.sessions().is_err() {
+            lease.warn(SUBJECT, None);
+            settled_at = None;
+        } else if settled_at != revision {
+            let result = pass(&archive, &catalog, &lease).await;
+            settled_at = revision.filter(|_| matches!(result, Ok(true)));
+            failures = if result.is_err() { failures + 1 } else { 0 };
+            match result {
+                // One failure may be a backup that has just expired.
+                Err(why) if failures > 1 => lease.warn(
+                    SUBJECT,
+                    Some(format!(
+                        "Backups of encrypted resources may not be encrypted: {why:#}."
+                    )),
+                ),
+                Err(why) => tracing::debug!(%why, "backups could not be encrypted"),
+                Ok(_) => {}
+            }
+        }
+    }
+}
+
+/// Whether nothing was left to do.
+async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Result<bool> {
+    let seen = Draft::of(catalog.view());
+    let key = RegionKeys(catalog.view().clone()).current()?;
+    let before: EncryptedBackups = seen.read(ArchiveEncryption::ID)?.unwrap_or_default();
+    let mut ciphered = EncryptedBackups::default();
+    let mut open = BTreeSet::new();
+    let mut failure = None;
+    for listed in listed(&seen)?
+        .iter()
+        .filter(|listed| listed.backup.encrypted)
+    {
+        let id = identity_of(listed);
+        let is_encrypted = match &key {
+            None => Ok(false),
+            Some(_) if before.0.contains(&id) => Ok(true),
+            Some(key) => encrypt_backup(archive, listed, key, lease).await,
+        };
+        match is_encrypted {
+            Ok(true) => ciphered.0.insert(id),
+            other => {
+                failure = failure.or(other.err());
+                open.insert(id)
+            }
+        };
+    }
+    // The chains of one log have one identity.
+    ciphered.0.retain(|id| !open.contains(id));
+    if ciphered != before {
+        catalog
+            .commit(Txn::new().put(ArchiveEncryption::ID, &ciphered))
+            .await?;
+    }
+    if open.is_empty() {
+        lease.warn(SUBJECT, None);
+    } else if key.is_none() {
+        lease.warn(SUBJECT, Some(String::from("Backups of encrypted resources are not encrypted until `quorate region archive-key` has run and all nodes are upgraded.")));
+    }
+    failure.map_or(Ok(open.is_empty()), Err)
+}
+
+/// A snapshot's name may be used again, so its time belongs to it.
+fn identity_of(Listed { kind, backup, .. }: &Listed) -> String {
+    let taken_at = if backup.earliest == backup.latest {
+        backup.latest.0
+    } else {
+        0
+    };
+    format!("{kind}/{}/{taken_at}", backup.id)
+}
+
+/// Whether all its objects were sealed already.
+async fn encrypt_backup(
+    archive: &Archive,
+    listed: &Listed,
+    key: &Key,
+    lease: &Lease,
+) -> anyhow::Result<bool> {
+    let mut were_encrypted = true;
+    for name in names(archive, listed.service, &listed.backup.objects).await? {
+        if archive.encrypt_object(&name, key).await? {
+            lease.warn(
+                SUBJECT,
+                Some(String::from(
+                    "Older backups of encrypted resources are being encrypted.",
+                )),
+            );
+            were_encrypted = false;
+        }
+    }
+    Ok(were_encrypted)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_base::UnixMillis;
+    use quorate_control::Archived;
+
+    use super::*;
+
+    #[test]
+    fn a_released_mark_does_not_cover_a_later_snapshot_of_the_same_name() {
+        assert_eq!(
+            (EncryptedBackups::TABLE, EncryptedBackups::VERSION),
+            ("region/sealed-backups", 1)
+        );
+        let marks: EncryptedBackups = serde_json::from_str(r#"["instance/nightly/5"]"#).unwrap();
+        for (at, is_marked) in [(5, true), (6, false)] {
+            let backup =
+                Archived::snapshot("nightly", "a", UnixMillis(at), Default::default(), true);
+            let listed = Listed {
+                kind: "instance",
+                backup,
+                service: SERVICES[0],
+            };
+            assert_eq!(marks.0.contains(&identity_of(&listed)), is_marked);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Checks of this user's rights: the data folder, the engines' account, open files.
+
+use std::path::Path;
+
+use nix::sys::resource::{Resource, getrlimit};
+use nix::unistd::{AccessFlags, Uid, access};
+
+use quorate_engines::{EngineAccount, EngineError};
+use quorate_installation::config::Config;
+use quorate_installation::layout::Layout;
+
+use super::Finding;
+
+/// With fewer, a gateway refuses the connection pools of a few applications.
+const OPEN_FILES_MIN: u64 = 8_192;
+
+/// The folder itself if it exists, else the one that it would be made in.
+pub(super) fn nearest_existing(folder: &Path) -> &Path {
+    let mut folders = folder.ancestors();
+    folders.find(|f| f.exists()).unwrap_or(folder)
+}
+
+pub(super) fn data_folder(layout: &Layout) -> Finding {
+    const CHECK: &str = "data folder";
+    let root = layout.root();
+    let existing = nearest_existing(layout.root());
+    if !existing.is_dir() {
+        let found = format!("{} is not a folder.", existing.display());
+        return Finding::problem(CHECK, found, "Choose another folder with --data.");
+    }
+    match access(existing, AccessFlags::W_OK | AccessFlags::X_OK) {
+        Ok(()) => Finding::ok(CHECK, format!("{} is writable.", root.display())),
+        Err(error) => Finding::problem(
+            CHECK,
+            format!(
+                "This user cannot write to {}: {}.",
+                existing.display(),
+                error.desc()
+            ),
+            "Run Quorate as the folder's owner, or choose another folder with --data.",
+        ),
+    }
+}
+
+pub(super) fn account(layout: &Layout, config: &Config) -> Finding {
+    const CHECK: &str = "rights";
+    if !Uid::effective().is_root() {
+        let found = "Engines run as this user. The gateway relays their connections; as root it hands them over directly.";
+        return Finding::ok(CHECK, found);
+    }
+    let name = &config.engine_account;
+    let account = EngineAccount::planned(name);
+    match account.and_then(|account| account.can_reach(&layout.root().join("regions"))) {
+        Ok(()) => Finding::ok(
+            CHECK,
+            format!("Quorate runs as root, and its engines as `{name}`."),
+        ),
+        Err(EngineError::Unreachable { blocking, .. }) => Finding::problem(
+            CHECK,
+            format!(
+                "Engines run as `{name}`, which cannot enter {}.",
+                blocking.display()
+            ),
+            format!(
+                "Run `chmod o+x {}`, or choose another folder with --data.",
+                blocking.display()
+            ),
+        ),
+        Err(error) => Finding::problem(
+            CHECK,
+            format!("{error}."),
+            "Check `engine_account` in the configuration.",
+        ),
+    }
+}
+
+pub(super) fn open_files() -> Finding {
+    const CHECK: &str = "open files";
+    let remedy = "Raise the hard limit to 65536: `LimitNOFILE` in a systemd unit, or `nofile` in /etc/security/limits.conf.";
+    match getrlimit(Resource::RLIMIT_NOFILE) {
+        Ok((files, _)) if files >= OPEN_FILES_MIN => {
+            Finding::ok(CHECK, format!("A process may open {files} files."))
+        }
+        Ok((files, _)) => {
+            let found = format!("A process may open only {files} files, which limits connections.");
+            Finding::warning(CHECK, found, remedy)
+        }
+        Err(error) => Finding::warning(CHECK, format!("The limit is unknown: {error}."), remedy),
+    }
+}

@@ -1,0 +1,15 @@
+//! Keys, and bytes that only their key opens.
+//!
+//! Owns the cipher and the form of sealed bytes. Must not know what it seals, or who keeps a key.
+
+mod cipher;
+mod key;
+mod mark;
+mod scratch;
+mod stream;
+
+pub use cipher::{Cipher, TRAILER_BYTES};
+pub use key::{EncryptionError, Key};
+pub use mark::EncryptionMark;
+pub use scratch::{ScratchFile, ScratchPages, ScratchReader};
+pub use stream::{DecryptingReader, EncryptingWriter};

@@ -1,0 +1,170 @@
+//! A database, its batches and its snapshots.
+
+use std::ops::RangeBounds;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+
+use fjall::{DatabaseBuilder, KeyspaceCreateOptions, OwnedWriteBatch, Readable, UserKey};
+
+use quorate_cipher::{Cipher, EncryptionMark};
+
+use super::keyspace::{Guard, Keyspace};
+use crate::damage::damaged;
+
+/// The state that all handles of a database share.
+pub(super) struct RowCipher {
+    pub(super) cipher: Cipher,
+    pub(super) has_old_values: AtomicBool,
+    /// Writers share it. The migration holds it alone between reading a row and writing it again.
+    pub(super) gate: RwLock<()>,
+}
+
+impl RowCipher {
+    pub(super) fn open(&self, key: &[u8], stored: &[u8]) -> fjall::Result<Vec<u8>> {
+        match self.cipher.decrypt(key, stored) {
+            Ok(value) => Ok(value),
+            Err(_) if self.has_old_values.load(Ordering::SeqCst) => Ok(stored.to_vec()),
+            Err(_) => {
+                Err(damaged(String::from("a row does not match its authentication tag")).into())
+            }
+        }
+    }
+
+    pub(super) fn writing(&self) -> RwLockReadGuard<'_, ()> {
+        self.gate.read().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A database. Cheap to clone.
+#[derive(Clone)]
+pub struct Database(Arc<Inner>);
+
+pub(super) struct Inner {
+    pub(super) db: crate::Database,
+    pub(super) folder: PathBuf,
+    pub(super) mark: EncryptionMark,
+    pub(super) row_cipher: Arc<RowCipher>,
+}
+
+impl Database {
+    /// As [`crate::Database::open`]. A folder that another key seals is refused, and stays unchanged.
+    pub fn open(
+        folder: &Path,
+        cipher: &Cipher,
+        configure: impl FnOnce(DatabaseBuilder<fjall::Database>) -> DatabaseBuilder<fjall::Database>,
+    ) -> fjall::Result<Database> {
+        let mark = EncryptionMark::open(folder, cipher)?;
+        let row_cipher = Arc::new(RowCipher {
+            cipher: cipher.clone(),
+            has_old_values: AtomicBool::new(!mark.is_complete()),
+            gate: RwLock::default(),
+        });
+        let inner = Arc::new(Inner {
+            db: crate::Database::open(folder, configure)?,
+            folder: folder.to_owned(),
+            mark,
+            row_cipher,
+        });
+        super::migration::register(&inner);
+        Ok(Database(inner))
+    }
+
+    /// Opens a keyspace, or makes it.
+    pub fn keyspace(
+        &self,
+        name: &str,
+        options: impl FnOnce() -> KeyspaceCreateOptions,
+    ) -> fjall::Result<Keyspace> {
+        Ok(Keyspace {
+            raw: self.0.db.keyspace(name, options)?,
+            row_cipher: self.0.row_cipher.clone(),
+        })
+    }
+
+    /// Begins changes that take effect together.
+    #[must_use]
+    pub fn batch(&self) -> Batch {
+        Batch {
+            raw: self.0.db.batch(),
+            row_cipher: self.0.row_cipher.clone(),
+        }
+    }
+
+    /// The rows as they are now.
+    #[must_use]
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot(self.0.db.snapshot())
+    }
+
+    /// As [`crate::Database::sync`].
+    pub fn sync(&self) -> fjall::Result<()> {
+        self.0.db.sync()
+    }
+}
+
+/// Changes that take effect together.
+pub struct Batch {
+    raw: OwnedWriteBatch,
+    row_cipher: Arc<RowCipher>,
+}
+
+impl Batch {
+    /// Writes a row.
+    pub fn insert(&mut self, rows: &Keyspace, key: impl Into<UserKey>, value: impl AsRef<[u8]>) {
+        let key = key.into();
+        let encrypted = rows.encrypt(&key, value.as_ref());
+        self.raw.insert(&rows.raw, key, encrypted);
+    }
+
+    /// Removes a row.
+    pub fn remove(&mut self, rows: &Keyspace, key: impl Into<UserKey>) {
+        self.raw.remove(&rows.raw, key);
+    }
+
+    /// The number of changes.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.raw.len()
+    }
+
+    /// Whether there is no change.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.raw.is_empty()
+    }
+
+    /// Makes the changes, without a sync.
+    pub fn commit(self) -> fjall::Result<()> {
+        let _writing = self.row_cipher.writing();
+        self.raw.commit()
+    }
+}
+
+/// The rows of one moment.
+pub struct Snapshot(fjall::Snapshot);
+
+impl Snapshot {
+    /// The value of a key.
+    pub fn get(&self, rows: &Keyspace, key: impl AsRef<[u8]>) -> fjall::Result<Option<Vec<u8>>> {
+        rows.open(key.as_ref(), self.0.get(&rows.raw, &key)?)
+    }
+
+    /// The rows of a range of keys.
+    pub fn range<'a, K: AsRef<[u8]>, R: RangeBounds<K>>(
+        &self,
+        rows: &'a Keyspace,
+        range: R,
+    ) -> impl DoubleEndedIterator<Item = Guard<'a>> + use<'a, K, R> {
+        rows.guards(self.0.range(&rows.raw, range))
+    }
+
+    /// The rows whose keys begin with a prefix.
+    pub fn prefix<'a>(
+        &self,
+        rows: &'a Keyspace,
+        prefix: impl AsRef<[u8]>,
+    ) -> impl Iterator<Item = Guard<'a>> {
+        rows.guards(self.0.prefix(&rows.raw, prefix))
+    }
+}

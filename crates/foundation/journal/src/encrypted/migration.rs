@@ -1,0 +1,167 @@
+//! Seals the values that an older release wrote, while the database is in use. It may be interrupted at any point.
+
+use std::ops::Bound;
+use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Instant;
+
+use fjall::{Keyspace, UserKey};
+
+use super::database::Inner;
+
+/// Bounds of one step. Writers wait while it is written.
+const STEP_ROWS_MAX: usize = 256;
+const STEP_BYTES_MAX: usize = 1 << 20;
+
+/// Their owners lie several layers below the node, which runs the migrations.
+static UNFINISHED: Mutex<Vec<Weak<Inner>>> = Mutex::new(Vec::new());
+
+pub(super) fn register(database: &Arc<Inner>) {
+    if !database.mark.is_complete() {
+        UNFINISHED
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(Arc::downgrade(database));
+    }
+}
+
+/// An open database that may hold unsealed values.
+pub struct OldValues(Arc<Inner>);
+
+impl OldValues {
+    /// Those of this process that lie below a folder.
+    pub fn below(folder: &Path) -> Vec<OldValues> {
+        let all = UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter()
+            .filter_map(Weak::upgrade)
+            .filter(|open| open.folder.starts_with(folder) && !open.mark.is_complete())
+            .map(OldValues)
+            .collect()
+    }
+
+    /// Seals them, and removes the files that held them. Blocks, and rests half of the time.
+    pub fn encrypt(&self) -> fjall::Result<()> {
+        let Inner {
+            db,
+            folder,
+            mark,
+            row_cipher,
+        } = &*self.0;
+        for rows in db.all_keyspaces()? {
+            let mut after = Bound::Unbounded;
+            loop {
+                let begun = Instant::now();
+                // At each step: sealed values do not compress, so nobody knows beforehand how much the files will grow.
+                db.check_space(folder, 1)?;
+                let Some(last) = self.step(&rows, after)? else {
+                    break;
+                };
+                after = Bound::Excluded(last);
+                std::thread::sleep(begun.elapsed());
+            }
+        }
+        db.erase_old_values(folder)?;
+        row_cipher.has_old_values.store(false, Ordering::SeqCst);
+        Ok(mark.complete()?)
+    }
+
+    /// Returns the last key of the step; none once the end is reached.
+    fn step(&self, rows: &Keyspace, after: Bound<UserKey>) -> fjall::Result<Option<UserKey>> {
+        let row_cipher = &self.0.row_cipher;
+        let mut old = Vec::new();
+        let mut bytes = 0;
+        let mut last = None;
+        for (count, row) in (1..).zip(rows.range((after, Bound::Unbounded))) {
+            let (key, value) = row.into_inner()?;
+            bytes += value.len();
+            if row_cipher.cipher.decrypt(&key, &value).is_err() {
+                old.push((key.clone(), value));
+            }
+            if count == STEP_ROWS_MAX || bytes >= STEP_BYTES_MAX {
+                last = Some(key);
+                break;
+            }
+        }
+        let _alone = row_cipher
+            .gate
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        let mut batch = self.0.db.batch();
+        for (key, value) in old {
+            if rows.get(&key)?.is_some_and(|now| now == value) {
+                batch.insert(rows, key.clone(), row_cipher.cipher.encrypt(&key, &value));
+            }
+        }
+        batch.commit()?;
+        Ok(last)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fjall::KeyspaceCreateOptions;
+
+    use quorate_cipher::{Cipher, Key};
+
+    use super::*;
+    use crate::encrypted::Database;
+
+    const ROWS: u32 = 20_000;
+    const OLD: &str = "the-old-value";
+
+    fn shows_old_values(folder: &Path) -> bool {
+        std::process::Command::new("grep")
+            .args(["-rqaF", OLD])
+            .arg(folder)
+            .status()
+            .unwrap()
+            .success()
+    }
+
+    #[test]
+    fn old_values_leave_the_disk_and_no_write_beside_that_is_lost() {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path();
+        {
+            let db = crate::Database::open(folder, |builder| builder).unwrap();
+            let rows = db.keyspace("rows", KeyspaceCreateOptions::default).unwrap();
+            (0..ROWS).for_each(|n| rows.insert(n.to_be_bytes(), OLD).unwrap());
+            rows.rotate_memtable_and_wait().unwrap();
+            db.sync().unwrap();
+        }
+        assert!(shows_old_values(folder));
+        let open = || {
+            let db = Database::open(folder, &Cipher::ephemeral(), |builder| builder).unwrap();
+            (
+                db.keyspace("rows", KeyspaceCreateOptions::default).unwrap(),
+                db,
+            )
+        };
+        let wanted = |n: u32| [Some(OLD.as_bytes()), Some(b"new"), None][n as usize % 3];
+        let (rows, db) = open();
+        OldValues::below(folder)[0]
+            .step(rows.raw(), Bound::Unbounded)
+            .unwrap();
+        drop((rows, db));
+        let (rows, db) = open();
+        std::thread::scope(|threads| {
+            threads.spawn(|| OldValues::below(folder)[0].encrypt().unwrap());
+            for n in (0..ROWS).map(|n| n * 7_919 % ROWS).filter(|n| n % 3 > 0) {
+                let mut batch = db.batch();
+                match wanted(n) {
+                    Some(value) => batch.insert(&rows, n.to_be_bytes(), value),
+                    None => batch.remove(&rows, n.to_be_bytes()),
+                }
+                batch.commit().unwrap();
+            }
+        });
+        assert!(!shows_old_values(folder) && OldValues::below(folder).is_empty());
+        drop((rows, db));
+        assert!(Database::open(folder, &Cipher::new(Key::random()), |builder| builder).is_err());
+        let (rows, _db) = open();
+        assert!((0..ROWS).all(|n| rows.get(n.to_be_bytes()).unwrap().as_deref() == wanted(n)));
+        rows.raw().insert("forged", OLD).unwrap();
+        assert!(rows.get("forged").is_err());
+    }
+}

@@ -1,0 +1,267 @@
+//! The decision, within one account: a Deny anywhere wins, and otherwise an Allow is needed.
+
+use crate::context::Facts;
+use crate::denial::{Denial, Layer};
+use crate::document::{Kind, Listed, Policy, Statement};
+use crate::need::{Demand, Need, Unknown};
+use crate::pattern::{Pattern, glob, overlaps, wildcards};
+use crate::permissions::{Circumstances, Named, Permissions, Principal};
+use crate::scope::Scope;
+
+/// AWS lets no policy refuse these.
+const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
+
+/// How closely a statement names the caller.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Grant {
+    None,
+    /// Leaves the decision to the caller's own policies.
+    Account,
+    /// Boundary and session policies still narrow it.
+    Role,
+    Caller,
+}
+
+impl Permissions {
+    /// Decides one need.
+    ///
+    /// # Errors
+    /// The policies refuse it.
+    pub fn evaluate(&self, need: &Need, circumstances: &Circumstances<'_>) -> Result<(), Denial> {
+        if self.is_root()
+            || (need.unknown != Unknown::Resource && FREE.contains(&need.action.as_str()))
+        {
+            return Ok(());
+        }
+        let trial = Trial::new(self, need, circumstances);
+        let by_identity = trial.allows(Layer::Identity, &self.policies)?;
+        let by_boundary =
+            self.boundary.is_none() || trial.allows(Layer::Boundary, self.boundary.as_slice())?;
+        let by_session = self.session.is_empty() || trial.allows(Layer::Session, &self.session)?;
+        let mut grant = Grant::None;
+        if let Some(policy) = &need.policy {
+            let layer = if policy.kind == Kind::Trust {
+                Layer::Trust
+            } else {
+                Layer::Resource
+            };
+            grant = trial.grant(layer, "of the resource", policy)?;
+            if grant == Grant::None && policy.kind != Kind::Resource {
+                return Err(trial.denial(layer, None));
+            }
+        }
+        let lacking = match grant {
+            Grant::Caller => return Ok(()),
+            _ if need.demand != Demand::Allow => return Ok(()),
+            Grant::None | Grant::Account if !by_identity => Layer::Identity,
+            _ if !by_boundary => Layer::Boundary,
+            _ if !by_session => Layer::Session,
+            _ => return Ok(()),
+        };
+        Err(trial.denial(lacking, None))
+    }
+
+    /// Whether the caller's own policies allow an action on some resource, under some condition.
+    #[must_use]
+    pub fn could_allow(&self, action: &str) -> bool {
+        let action = action.to_ascii_lowercase();
+        let denies_all = |it: &Statement| {
+            it.denies
+                && it.conditions.is_empty()
+                && it.resources.as_ref().is_some_and(|listed| {
+                    !listed.is_negated && listed.items.iter().any(Pattern::is_everything)
+                })
+        };
+        let narrowing = [self.boundary.as_slice(), &self.session]
+            .into_iter()
+            .filter(|layer| !layer.is_empty());
+        self.is_root()
+            || narrowing.chain([self.policies.as_slice()]).all(|layer| {
+                let about = || {
+                    layer
+                        .iter()
+                        .flat_map(|(_, policy)| &policy.statements)
+                        .filter(|it| {
+                            it.actions
+                                .items
+                                .iter()
+                                .any(|pattern| glob(pattern, &action))
+                                != it.actions.is_negated
+                        })
+                };
+                about().any(|it| !it.denies) && !about().any(denies_all)
+            })
+    }
+
+    /// All resources on which the caller's own policies allow the need's action.
+    #[must_use]
+    pub fn scope(&self, need: &Need, circumstances: &Circumstances<'_>) -> Scope {
+        let trial = Trial::new(self, need, circumstances);
+        let narrowing = [self.boundary.as_slice(), &self.session]
+            .into_iter()
+            .filter(|layer| !layer.is_empty());
+        let mut scope = Scope::default();
+        for layer in narrowing.chain([self.policies.as_slice()]) {
+            let mut allowed = Vec::new();
+            for statement in layer.iter().flat_map(|(_, policy)| &policy.statements) {
+                if trial.has_action(&statement.actions, statement.denies)
+                    && trial.meets_conditions(statement)
+                {
+                    let patterns = statement.resources.iter().flat_map(|listed| &listed.items);
+                    let list = if statement.denies {
+                        &mut scope.denied
+                    } else {
+                        &mut allowed
+                    };
+                    list.push(Listed {
+                        items: patterns
+                            .filter_map(|pattern| Some(pattern.resolve(&trial.facts)?.into_owned()))
+                            .collect(),
+                        is_negated: statement
+                            .resources
+                            .as_ref()
+                            .is_none_or(|listed| listed.is_negated),
+                    });
+                }
+            }
+            scope.allowed.push(allowed);
+        }
+        scope
+    }
+}
+
+struct Trial<'a> {
+    /// In small letters.
+    action: String,
+    facts: Facts<'a>,
+}
+
+impl<'a> Trial<'a> {
+    fn new(
+        permissions: &'a Permissions,
+        need: &'a Need,
+        circumstances: &'a Circumstances<'a>,
+    ) -> Trial<'a> {
+        Trial {
+            action: need.action.to_ascii_lowercase(),
+            facts: Facts {
+                permissions,
+                need,
+                circumstances,
+            },
+        }
+    }
+
+    fn denial(&self, layer: Layer, statement: Option<String>) -> Denial {
+        let Facts {
+            permissions, need, ..
+        } = self.facts;
+        Denial {
+            caller: permissions.arn.clone(),
+            action: need.action.clone(),
+            resource: need.resource.clone(),
+            layer,
+            statement,
+        }
+    }
+
+    fn allows(&self, layer: Layer, policies: &[Named]) -> Result<bool, Denial> {
+        policies.iter().try_fold(false, |allows, (name, policy)| {
+            Ok(self.grant(layer, name, policy)? != Grant::None || allows)
+        })
+    }
+
+    fn grant(&self, layer: Layer, name: &str, policy: &Policy) -> Result<Grant, Denial> {
+        let mut best = Grant::None;
+        for statement in policy
+            .statements
+            .iter()
+            .filter(|statement| self.applies(statement))
+        {
+            let grant = statement
+                .principals
+                .as_ref()
+                .map_or(Grant::Caller, |listed| self.names_caller(listed));
+            if statement.denies && grant != Grant::None {
+                return Err(self.denial(
+                    layer,
+                    Some(format!(
+                        "statement {} of the policy {name}",
+                        statement.label
+                    )),
+                ));
+            }
+            best = best.max(grant);
+        }
+        Ok(best)
+    }
+
+    fn applies(&self, statement: &Statement) -> bool {
+        let denies = statement.denies;
+        self.has_action(&statement.actions, denies)
+            && statement
+                .resources
+                .as_ref()
+                .is_none_or(|listed| self.has_resource(listed, denies))
+            && self.meets_conditions(statement)
+    }
+
+    fn meets_conditions(&self, statement: &Statement) -> bool {
+        statement
+            .conditions
+            .iter()
+            .all(|condition| condition.holds(&self.facts, statement.denies))
+    }
+
+    fn has_action(&self, listed: &Listed<Vec<u8>>, denies: bool) -> bool {
+        let matches = |pattern: &Vec<u8>| match self.action.strip_suffix('*') {
+            None => glob(pattern, &self.action),
+            // The action is unknown. An Allow must cover the whole service, and a Deny need only touch it.
+            Some(service) => {
+                let covers = [wildcards("*"), wildcards(&self.action)].contains(pattern);
+                covers || (denies != listed.is_negated && pattern.starts_with(service.as_bytes()))
+            }
+        };
+        listed.items.iter().any(matches) != listed.is_negated
+    }
+
+    fn has_resource(&self, listed: &Listed<Pattern>, denies: bool) -> bool {
+        let need = self.facts.need;
+        if need.unknown == Unknown::Resource {
+            return denies
+                || (!listed.is_negated && listed.items.iter().any(Pattern::is_everything));
+        }
+        let mut patterns = listed
+            .items
+            .iter()
+            .filter_map(|pattern| pattern.resolve(&self.facts));
+        // The call may begin if some of the objects could be allowed.
+        if need.is_prefix && denies == listed.is_negated {
+            let prefix = need.resource.trim_end_matches('*');
+            return patterns.any(|pattern| overlaps(&pattern, prefix)) != listed.is_negated;
+        }
+        patterns.any(|pattern| glob(&pattern, &need.resource)) != listed.is_negated
+    }
+
+    fn names_caller(&self, listed: &Listed<String>) -> Grant {
+        let permissions = self.facts.permissions;
+        let grant = |name: &String| {
+            let account = name
+                .strip_prefix("arn:aws:iam::")
+                .and_then(|rest| rest.strip_suffix(":root"));
+            match &permissions.principal {
+                _ if name == "*" || *name == permissions.arn => Grant::Caller,
+                Principal::Role(role) if role == name => Grant::Role,
+                _ if account.unwrap_or(name) == permissions.account => Grant::Account,
+                _ => Grant::None,
+            }
+        };
+        let best = listed.items.iter().map(grant).max().unwrap_or(Grant::None);
+        match listed.is_negated {
+            false => best,
+            // AWS's NotPrincipal never exempts a caller that has a boundary.
+            true if best == Grant::Caller && permissions.boundary.is_none() => Grant::None,
+            true => Grant::Caller,
+        }
+    }
+}

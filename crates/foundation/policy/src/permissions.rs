@@ -1,0 +1,93 @@
+//! A caller, its policies, and the circumstances of its call.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use crate::document::Policy;
+use crate::need::Depth;
+
+/// The holder of a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Principal {
+    /// The account itself. No policy limits it.
+    Root,
+    /// A user, by its name.
+    User(String),
+    /// A session of a role, by the role's ARN.
+    Role(String),
+}
+
+/// A policy with the name by which a refusal calls it.
+pub type Named = (String, Arc<Policy>);
+
+/// Everything about a caller that decides what it may do.
+#[derive(Debug, Clone)]
+pub struct Permissions {
+    /// Its kind.
+    pub principal: Principal,
+    /// Twelve digits.
+    pub account: String,
+    /// As `GetCallerIdentity` reports it.
+    pub arn: String,
+    /// `aws:userid`.
+    pub id: String,
+    /// Its own policies, and those of its groups.
+    pub policies: Vec<Named>,
+    /// Its permissions boundary.
+    pub boundary: Option<Named>,
+    /// The policies that were given to `AssumeRole`.
+    pub session: Vec<Named>,
+    /// Further condition keys, such as its tags.
+    pub keys: Vec<(String, String)>,
+}
+
+impl Permissions {
+    /// All rights in an account.
+    #[must_use]
+    pub fn root(account: &str) -> Permissions {
+        Permissions {
+            principal: Principal::Root,
+            account: account.to_owned(),
+            arn: format!("arn:aws:iam::{account}:root"),
+            id: account.to_owned(),
+            policies: Vec::new(),
+            boundary: None,
+            session: Vec::new(),
+            keys: Vec::new(),
+        }
+    }
+
+    /// Whether no policy limits it.
+    #[must_use]
+    pub fn is_root(&self) -> bool {
+        self.principal == Principal::Root
+    }
+
+    /// How much of a request its policies read.
+    #[must_use]
+    pub fn depth(&self) -> Depth {
+        let all = self
+            .policies
+            .iter()
+            .chain(&self.boundary)
+            .chain(&self.session);
+        all.map(|(_, policy)| policy.depth())
+            .max()
+            .unwrap_or_default()
+    }
+}
+
+/// When and how a call came.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Circumstances<'a> {
+    /// Seconds since the Unix epoch.
+    pub now_s: u64,
+    /// `aws:RequestedRegion`.
+    pub region: &'a str,
+    /// `aws:SourceIp`.
+    pub source: Option<IpAddr>,
+    /// `aws:SecureTransport`.
+    pub is_secure: bool,
+    /// `aws:UserAgent`.
+    pub user_agent: Option<&'a str>,
+}

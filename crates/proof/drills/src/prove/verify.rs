@@ -1,0 +1,212 @@
+//! From what clients observed to a row of the table. Pure.
+
+use std::collections::BTreeSet;
+
+use quorate_oracle::WriteId;
+use quorate_oracle::freshness::{Sighting, check_freshness};
+use quorate_oracle::gaps::{first_acknowledged_after, longest_gap};
+use quorate_oracle::ledger::{History, Outcome, check_ledger};
+
+use super::promise::{Loses, Promise, Writes};
+use super::report::{Measured, RowReport, span};
+use super::row::Row;
+
+/// The steps of a trial, on the history's clock.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Moments {
+    /// The fault is about to be injected.
+    pub(super) strike_us: u64,
+    /// The fault is surely there.
+    pub(super) down_us: u64,
+    /// The fault is about to be mended.
+    pub(super) mend_us: u64,
+    /// Writes have had their time to resume.
+    pub(super) mended_us: u64,
+    /// The clients are about to stop.
+    pub(super) end_us: u64,
+}
+
+/// What the clients of one part observed.
+#[derive(Debug, Clone)]
+pub(super) struct Observed {
+    pub(super) name: String,
+    pub(super) promise: Promise,
+    pub(super) moments: Moments,
+    pub(super) history: History,
+    /// The ledger at the end, or why it could not be read.
+    pub(super) rows: Result<Vec<WriteId>, String>,
+    pub(super) sightings: Vec<Sighting>,
+    /// When each read began that was answered.
+    pub(super) answered_us: Vec<u64>,
+    /// How many reads ended in an error.
+    pub(super) failed_reads: usize,
+}
+
+/// Adds up the parts of a row, and holds each against its promise.
+pub(super) fn verify(row: Row, parts: &[Observed]) -> RowReport {
+    let sightings: Vec<_> = parts.iter().flat_map(Observed::of_kept_writes).collect();
+    let freshness = check_freshness(&sightings);
+    let gaps = parts.iter().map(Observed::without_writes_us);
+    let mut report = RowReport::of(
+        row,
+        Measured {
+            without_writes_us: gaps.max().unwrap_or(0),
+            acknowledged: parts.iter().map(Observed::acknowledged).sum(),
+            lost: parts.iter().map(|part| part.lost_since(0)).sum(),
+            may_lose: parts.iter().any(|p| p.promise.loses != Loses::Nothing),
+            reads: freshness.reads,
+            stale_reads: freshness.stale,
+            may_be_stale: parts.iter().any(|part| !part.promise.fresh_reads),
+            lag_p99_us: freshness.lag_p99_us,
+            lag_max_us: freshness.lag_max_us,
+        },
+    );
+    for part in parts {
+        let breaches = [
+            part.of_ledger(),
+            part.of_reads(),
+            part.of_writes(),
+            part.of_errors(),
+        ];
+        for breach in breaches.into_iter().flatten() {
+            report.broke(format!("On {}, {breach}.", part.name));
+        }
+        report.notes.extend(part.note(parts));
+    }
+    report
+}
+
+impl Observed {
+    fn present(&self) -> BTreeSet<WriteId> {
+        self.rows.iter().flatten().copied().collect()
+    }
+
+    fn acknowledged_since(&self, at_us: u64) -> impl Iterator<Item = WriteId> {
+        let attempts = self.history.attempts.iter();
+        attempts
+            .filter(move |a| a.outcome == Outcome::Acknowledged && a.start_us >= at_us)
+            .map(|attempt| attempt.id)
+    }
+
+    fn acknowledged(&self) -> u64 {
+        self.acknowledged_since(0).count() as u64
+    }
+
+    fn lost_since(&self, at_us: u64) -> u64 {
+        let present = self.present();
+        let acknowledged = self.acknowledged_since(at_us);
+        acknowledged.filter(|id| !present.contains(id)).count() as u64
+    }
+
+    /// A read that misses a lost write is not stale: the loss is counted instead.
+    fn of_kept_writes(&self) -> Vec<Sighting> {
+        let present = self.present();
+        let counts = |seen: &Sighting| seen.lag_us.is_none() || present.contains(&seen.id);
+        self.sightings.iter().copied().filter(counts).collect()
+    }
+
+    fn without_writes_us(&self) -> u64 {
+        longest_gap(&self.history, self.moments.strike_us, self.moments.end_us).length_us()
+    }
+
+    fn reads_within(&self, from_us: u64, to_us: u64) -> usize {
+        let within = |at: &&u64| (from_us..to_us).contains(at);
+        self.answered_us.iter().filter(within).count()
+    }
+
+    fn of_ledger(&self) -> Option<String> {
+        let ledger = match &self.rows {
+            Ok(rows) => check_ledger(&self.history, rows),
+            Err(why) => return Some(format!("the writes could not be read back: {why}")),
+        };
+        let lost = match self.promise.loses {
+            Loses::Nothing => ledger.lost,
+            Loses::WhatItHeld => self.lost_since(self.moments.down_us),
+            Loses::Anything => 0,
+        };
+        let counts = [
+            (lost, "acknowledged writes were lost"),
+            (ledger.repeated, "writes are there twice"),
+            (ledger.failed_but_present, "refused writes are there"),
+            (ledger.unexplained, "rows have no writer"),
+        ];
+        let wrong = counts.into_iter().filter(|(count, _)| *count > 0);
+        let wrong: Vec<_> = wrong.map(|(n, what)| format!("{n} {what}")).collect();
+        (!wrong.is_empty()).then(|| wrong.join(", and "))
+    }
+
+    fn of_reads(&self) -> Option<String> {
+        let moments = self.moments;
+        let stale = check_freshness(&self.of_kept_writes()).stale;
+        // In the first half a reader may not have noticed the fault yet.
+        let halfway_us = moments.down_us.midpoint(moments.mend_us);
+        if self.promise.fresh_reads && stale > 0 {
+            Some(format!("{stale} reads missed an acknowledged write"))
+        } else if self.reads_within(moments.down_us, u64::MAX) == 0 {
+            Some(String::from("no read was answered after the fault"))
+        } else if self.promise.writes == Writes::Wait
+            && self.reads_within(halfway_us, moments.mend_us) == 0
+        {
+            Some(String::from("reads stopped while writes waited"))
+        } else {
+            None
+        }
+    }
+
+    fn of_writes(&self) -> Option<String> {
+        let writes_within = |from_us, to_us| {
+            first_acknowledged_after(&self.history, from_us).is_some_and(|at| at <= to_us)
+        };
+        let moments = self.moments;
+        let breach = match (
+            self.promise.writes,
+            writes_within(moments.down_us, moments.mend_us),
+        ) {
+            (Writes::GoOn, false) => "no write was acknowledged while the fault lasted",
+            (Writes::Wait, true) => "a write was acknowledged with too few copies",
+            _ if !writes_within(moments.mend_us, moments.mended_us) => {
+                "writes did not resume after the fault"
+            }
+            _ => return None,
+        };
+        Some(breach.to_owned())
+    }
+
+    fn of_errors(&self) -> Option<String> {
+        let writes = self.history.attempts.len() as u64 - self.acknowledged();
+        let reads = self.failed_reads;
+        (!self.promise.may_fail && (writes > 0 || reads > 0))
+            .then(|| format!("{writes} writes and {reads} reads failed"))
+    }
+
+    /// Explains a time without writes that the trial chose, and not the service, or a promise that has no column.
+    fn note(&self, parts: &[Observed]) -> Option<String> {
+        let Moments {
+            down_us, mend_us, ..
+        } = self.moments;
+        let away = span(mend_us - down_us);
+        match self.promise.writes {
+            Writes::GoOn if !self.promise.may_fail && self.of_errors().is_none() => {
+                Some(String::from("No statement failed."))
+            }
+            Writes::GoOn => None,
+            Writes::Wait => Some(format!(
+                "The fourth copy was away for {away}. Readers answered {} reads in that time.",
+                self.reads_within(down_us, mend_us)
+            )),
+            Writes::Stop => {
+                let others = || parts.iter().filter(|part| part.name != self.name);
+                Some(format!(
+                    "The fault stopped {} for {away}, and it lost {} keys. The other nodes lost {}, and went {} without writes at most.",
+                    self.name,
+                    self.lost_since(0),
+                    others().map(|part| part.lost_since(0)).sum::<u64>(),
+                    span(others().map(Observed::without_writes_us).max().unwrap_or(0)),
+                ))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,228 @@
+//! One look at a member: what the catalog says of its cluster at one moment.
+
+use quorate_base::{Epoch, Revision, UnixMillis};
+use quorate_control::{Catalog, CatalogError, Stored, key_of, retry};
+use quorate_rds::agent::StepError;
+use quorate_rds::clusters::model::{
+    Cluster, ClusterMember, ClusterParameterGroup, ClusterUpgrade, Volume,
+};
+use quorate_rds::clusters::parameters::{MemberParameters, member_parameters, merge_groups};
+use quorate_rds::clusters::records::{self, At};
+use quorate_rds::events::cluster_event;
+use quorate_rds::model::Access;
+use quorate_rds::model::{EventCategory, ParameterGroup};
+use std::collections::BTreeSet;
+
+use crate::agent::host::AuroraHost;
+
+/// A snapshot of the catalog's records about a member's cluster.
+pub(super) struct Assignment {
+    stored: Stored<Cluster>,
+    name: String,
+    cluster_group: Option<ClusterParameterGroup>,
+    member_group: Option<ParameterGroup>,
+    group_revisions: [Option<Revision>; 2],
+}
+
+impl Assignment {
+    /// Reads the local view; none when no cluster has a member with this resource id.
+    pub(super) fn at(
+        catalog: &Catalog,
+        resource_id: &str,
+    ) -> Result<Option<Assignment>, CatalogError> {
+        let view = catalog.view();
+        let has_it = |cluster: &Cluster| {
+            cluster
+                .members
+                .values()
+                .any(|m| m.resource_id == resource_id)
+        };
+        for stored in view.lookup(resource_id, has_it)? {
+            let mut members = stored.record.members.iter();
+            let Some((name, member)) = members.find(|(_, m)| m.resource_id == resource_id) else {
+                continue;
+            };
+            let settings = &stored.record.settings;
+            let cluster_group = view.read::<ClusterParameterGroup>(&settings.parameter_group)?;
+            let member_group = view.read::<ParameterGroup>(&member.parameter_group)?;
+            return Ok(Some(Assignment {
+                name: name.clone(),
+                group_revisions: [
+                    cluster_group.as_ref().map(|group| group.revision),
+                    member_group.as_ref().map(|group| group.revision),
+                ],
+                cluster_group: cluster_group.map(|group| group.record),
+                member_group: member_group.map(|group| group.record),
+                stored,
+            }));
+        }
+        Ok(None)
+    }
+
+    /// The keys whose changes a member acts on at once. They include all that [`Look::is_current`] compares.
+    pub(super) fn inputs(&self) -> Vec<String> {
+        vec![
+            key_of::<Cluster>(&self.stored.id),
+            key_of::<Volume>(&self.cluster().resource_id),
+            key_of::<ClusterParameterGroup>(&self.cluster().settings.parameter_group),
+            key_of::<ParameterGroup>(&self.member().parameter_group),
+        ]
+    }
+
+    /// Whether another look would find the same.
+    pub(super) fn is_current(&self, catalog: &Catalog) -> bool {
+        let view = catalog.view();
+        let groups = [
+            view.revision_of::<ClusterParameterGroup>(&self.cluster().settings.parameter_group),
+            view.revision_of::<ParameterGroup>(&self.member().parameter_group),
+        ];
+        view.revision_of::<Cluster>(&self.stored.id) == Some(self.stored.revision)
+            && groups == self.group_revisions
+    }
+
+    pub(super) fn cluster(&self) -> &Cluster {
+        &self.stored.record
+    }
+
+    /// The DB cluster identifier.
+    pub(super) fn cluster_id(&self) -> &str {
+        &self.stored.id
+    }
+
+    /// The member's DB instance identifier.
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn member(&self) -> &ClusterMember {
+        &self.stored.record.members[&self.name]
+    }
+
+    pub(super) fn epoch(&self) -> Epoch {
+        self.stored.record.epoch
+    }
+
+    pub(super) fn writes(&self) -> bool {
+        self.stored.record.is_writer(&self.name)
+    }
+
+    /// The list that engines give to clients that ask for the cluster's members: the writer first, then those that read,
+    /// each with what
+    /// its resource id ends in. Nothing while nobody writes.
+    pub(super) fn members_told(&self) -> String {
+        let cluster = self.cluster();
+        let Some(writer) = &cluster.writer else {
+            return String::new();
+        };
+        let readers = cluster.readers().filter(|(_, member)| cluster.runs(member));
+        std::iter::once(writer)
+            .chain(readers.map(|(name, _)| name))
+            .filter_map(|name| {
+                let id = &cluster.members.get(name)?.resource_id;
+                Some(format!(
+                    "{name} {}",
+                    id.trim_start_matches("db-").to_lowercase()
+                ))
+            })
+            .collect::<Vec<_>>()
+            .join(",")
+    }
+
+    /// The settings of the cluster's group under those of the member's.
+    pub(super) fn groups(&self) -> ParameterGroup {
+        merge_groups(self.cluster_group.as_ref(), self.member_group.as_ref())
+    }
+
+    pub(super) fn parameters(&self) -> Result<MemberParameters, StepError> {
+        self.parameters_without(&BTreeSet::new())
+    }
+
+    pub(super) fn parameters_without(
+        &self,
+        names: &BTreeSet<String>,
+    ) -> Result<MemberParameters, StepError> {
+        let mut groups = self.groups();
+        groups.settings.retain(|name, _| !names.contains(name));
+        member_parameters(self.cluster(), self.member(), &groups)
+            .map_err(|e| StepError::Configuration(e.to_string()))
+    }
+
+    /// The parameters that the member is to have with another major version.
+    pub(super) fn later_parameters(
+        &self,
+        host: &AuroraHost,
+        wanted: &ClusterUpgrade,
+    ) -> Result<MemberParameters, StepError> {
+        let view = host.base.catalog.view();
+        let cluster_group = view.read::<ClusterParameterGroup>(&wanted.major.parameter_group)?;
+        let member_group = match &wanted.member_group {
+            Some(name) => view.read::<ParameterGroup>(name)?.map(|group| group.record),
+            None => self.member_group.clone(),
+        };
+        let mut cluster = self.cluster().clone();
+        // The upgrade itself writes.
+        cluster.access = Access::Open;
+        cluster.settings.engine_version.clone_from(&wanted.major.to);
+        let groups = merge_groups(
+            cluster_group.map(|group| group.record).as_ref(),
+            member_group.as_ref(),
+        );
+        member_parameters(&cluster, self.member(), &groups)
+            .map_err(|e| StepError::Configuration(e.to_string()))
+    }
+
+    /// Changes the cluster's record, with the endpoints that follow from it; nothing where `change` gives none. Reads anew
+    /// and tries again when another writer came first.
+    pub(super) async fn change(
+        &self,
+        host: &AuroraHost,
+        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
+    ) -> Result<(), StepError> {
+        self.change_and_tell(host, None, change).await
+    }
+
+    /// As `change`, with an event of the cluster when something changed.
+    pub(super) async fn change_and_tell(
+        &self,
+        host: &AuroraHost,
+        told: Option<(&str, EventCategory)>,
+        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
+    ) -> Result<(), StepError> {
+        self.try_change(host, told, change).await.map(|_| ())
+    }
+
+    /// As `change_and_tell`; says whether something changed.
+    pub(super) async fn try_change(
+        &self,
+        host: &AuroraHost,
+        told: Option<(&str, EventCategory)>,
+        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
+    ) -> Result<bool, StepError> {
+        let catalog = &host.base.catalog;
+        let written = retry(|| async {
+            let read = catalog.read::<Cluster>(&self.stored.id).await?;
+            let same = |r: &Stored<Cluster>| r.record.resource_id == self.cluster().resource_id;
+            let Some(read) = read.filter(same) else {
+                return Ok(false);
+            };
+            let at = At {
+                member: &self.name,
+                node: &host.base.config.node,
+                epoch: self.epoch(),
+                now: UnixMillis::now(),
+            };
+            let Some(record) = change(&read.record, &at).filter(|record| *record != read.record)
+            else {
+                return Ok(false);
+            };
+            let mut txn = records::change(&read, &record);
+            if let Some((message, category)) = told {
+                let owner = &host.base.config.owner;
+                let (id, event) = cluster_event(at.now, owner, &read.id, message, category);
+                txn = txn.put(&id, &event);
+            }
+            catalog.commit(txn).await.map(|_| true)
+        });
+        Ok(written.await?)
+    }
+}

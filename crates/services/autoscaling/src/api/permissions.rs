@@ -1,0 +1,167 @@
+//! The rights that each operation needs. The scaler acts as an administrator, so its user must hold the right to scale by hand.
+
+use quorate_wire::access::Need;
+use quorate_wire::access::{Lookup, keys};
+use quorate_wire::frame::Refusal;
+use quorate_wire::model::Operations;
+
+use crate::api::model::Op;
+use crate::api::request::Request;
+use crate::dimension::{Kind, Scalable};
+use crate::model::Target;
+
+impl Request<'_> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let region = self.region;
+        let action = format!("application-autoscaling:{}", operation.name());
+        let view = region.catalog.view();
+        let (of, target) = match operation {
+            Op::DescribeScalableTargets
+            | Op::DescribeScalingPolicies
+            | Op::DescribeScheduledActions
+            | Op::DescribeScalingActivities => return Ok(vec![Need::new(action, "*")]),
+            Op::ListTagsForResource | Op::TagResource | Op::UntagResource => (
+                None,
+                view.find(|it: &Target| {
+                    self.input.resource_arn.get() == Some(&region.target_arn(it))
+                })?,
+            ),
+            Op::RegisterScalableTarget
+            | Op::DeregisterScalableTarget
+            | Op::PutScalingPolicy
+            | Op::DeleteScalingPolicy
+            | Op::PutScheduledAction
+            | Op::DeleteScheduledAction => {
+                let of = self.scalable()?;
+                let target = view.read::<Target>(&of.id())?;
+                (Some(of), target)
+            }
+        };
+        let need = match target {
+            Some(it) => {
+                Need::new(action, region.target_arn(&it.record)).resource_tags(it.record.tags)
+            }
+            None => Need::new(
+                action,
+                self.arn("application-autoscaling", "scalable-target/*"),
+            ),
+        };
+        let need = need
+            .key(
+                keys::autoscaling::ServiceNamespace,
+                of.as_ref().map(Scalable::namespace),
+            )
+            .key(
+                keys::autoscaling::ScalableDimension,
+                of.as_ref().map(|of| &of.dimension),
+            );
+        let mut needs = self.tag_change()?.needs(need);
+        if matches!(
+            operation,
+            Op::RegisterScalableTarget | Op::PutScalingPolicy | Op::PutScheduledAction
+        ) {
+            needs.extend(of.map(|of| self.by_hand(&of)));
+        }
+        Ok(needs)
+    }
+
+    fn arn(&self, service: &str, resource: &str) -> String {
+        format!(
+            "arn:aws:{service}:{}:{}:{resource}",
+            self.region.name, self.region.account
+        )
+    }
+
+    fn by_hand(&self, of: &Scalable) -> Need {
+        let small = of.name().to_ascii_lowercase();
+        let (action, resource) = match of.kind {
+            Kind::Reads | Kind::Writes => ("UpdateTable", format!("table/{}", of.name())),
+            Kind::Readers => ("CreateDBInstance", format!("cluster:{small}")),
+            Kind::Replicas => ("IncreaseReplicaCount", format!("replicationgroup:{small}")),
+            Kind::Shards => (
+                "ModifyReplicationGroupShardConfiguration",
+                format!("replicationgroup:{small}"),
+            ),
+        };
+        let need = Need::new(
+            format!("{}:{action}", of.namespace()),
+            self.arn(of.namespace(), &resource),
+        )
+        .looked_up(Lookup::Resource);
+        // The scaler chooses classes and counts later.
+        if of.kind.is_throughput() {
+            need
+        } else {
+            need.with_unknown_service_keys()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_wire::frame::Parsed;
+    use quorate_wire::service::Call;
+
+    use super::*;
+    use crate::AutoScalingService;
+
+    #[test]
+    fn scaling_needs_the_permission_to_scale_by_hand() {
+        let region = crate::ScalingRegion {
+            name: "us-east-1".parse().unwrap(),
+            account: Default::default(),
+            catalog: quorate_control::Catalog::in_memory(),
+            apis: Vec::new(),
+            minute_s: 60,
+            metrics_delay_s: 0,
+        };
+        let call = Call {
+            region: region.name.clone(),
+            account: region.account.clone(),
+            access_key: String::new(),
+            request_id: String::new(),
+            method: http::Method::POST,
+            target: "/".into(),
+            headers: Default::default(),
+            body: Default::default(),
+            decoded: Default::default(),
+        };
+        #[rustfmt::skip]
+        let cases = [
+            ("dynamodb", "index:ReadCapacityUnits", "table/A/index/b", "UpdateTable", "table/A"),
+            ("rds", "cluster:ReadReplicaCount", "cluster:A", "CreateDBInstance", "cluster:a"),
+            ("elasticache", "replication-group:Replicas", "replication-group/A", "IncreaseReplicaCount", "replicationgroup:a"),
+        ];
+        for (service, dimension, id, action, resource) in cases {
+            let body = serde_json::json!({
+                "ServiceNamespace": service, "ResourceId": id, "ScalableDimension": format!("{service}:{dimension}"),
+            });
+
+            for operation in [
+                Op::RegisterScalableTarget,
+                Op::PutScalingPolicy,
+                Op::PutScheduledAction,
+            ] {
+                let members = body.as_object().unwrap().clone();
+                let input = &Parsed::<AutoScalingService>::new(&call, operation, members)
+                    .unwrap()
+                    .input;
+                let needs = Request {
+                    region: &region,
+                    input,
+                }
+                .needs(operation)
+                .unwrap();
+                assert_eq!(
+                    needs[0].action,
+                    format!("application-autoscaling:{operation:?}")
+                );
+                assert_eq!(needs[1].action, format!("{service}:{action}"));
+                assert_eq!(
+                    needs[1].resource,
+                    format!("arn:aws:{service}:us-east-1:123456789012:{resource}")
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The rights that each operation needs. Metrics have no ARNs.
+
+use quorate_control::{CatalogError, View};
+use quorate_wire::access::Need;
+use quorate_wire::access::keys;
+use quorate_wire::frame::{Member, Refusal, require};
+use quorate_wire::model::Operations;
+
+use crate::alarms::Alarm;
+use crate::alarms::alarm_name;
+use crate::api::model::Op;
+use crate::api::request::Request;
+
+/// Adds the tags of the need's alarm.
+///
+/// # Errors
+/// When its record cannot be read.
+pub fn complete(view: &View, need: Need) -> Result<Need, CatalogError> {
+    let alarm = view.read::<Alarm>(alarm_name(&need.resource).unwrap_or_default())?;
+    Ok(need.resource_tags(alarm.into_iter().flat_map(|alarm| alarm.record.tags)))
+}
+
+impl Request<'_> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let action = format!("cloudwatch:{}", operation.name());
+        let input = self.input;
+        let on = |name: &str| {
+            complete(
+                self.region.catalog.view(),
+                Need::new(&action, self.region.alarm_arn(name)),
+            )
+        };
+        let name = input.alarm_name.non_empty().unwrap_or("*");
+        Ok(match operation {
+            Op::ListMetrics
+            | Op::GetMetricStatistics
+            | Op::GetMetricData
+            | Op::DescribeAlarmsForMetric => vec![Need::new(action, "*")],
+            Op::GetInsightRuleReport => vec![Need::new(
+                action,
+                format!(
+                    "arn:aws:cloudwatch:{}:{}:insight-rule/{}",
+                    self.region.name,
+                    self.region.account,
+                    input.rule_name.non_empty().unwrap_or("*")
+                ),
+            )],
+            Op::PutMetricData => vec![
+                Need::new(action, "*").key(keys::cloudwatch::Namespace, input.namespace.text()),
+            ],
+            Op::PutMetricAlarm => {
+                let actions = [
+                    &input.alarm_actions,
+                    &input.ok_actions,
+                    &input.insufficient_data_actions,
+                ]
+                .map(Member::items)
+                .concat();
+                self.tag_change()?
+                    .needs(on(name)?.key(keys::cloudwatch::AlarmActions, actions))
+            }
+            Op::SetAlarmState | Op::DescribeAlarmHistory => vec![on(name)?],
+            Op::DescribeAlarms
+            | Op::DeleteAlarms
+            | Op::EnableAlarmActions
+            | Op::DisableAlarmActions => {
+                let names = input.alarm_names.items();
+                require(names.len() <= 100, || {
+                    "A request names at most 100 alarms.".into()
+                })?;
+                names
+                    .iter()
+                    .map(String::as_str)
+                    .chain(names.is_empty().then_some("*"))
+                    .map(on)
+                    .collect::<Result<_, _>>()?
+            }
+            Op::ListTagsForResource | Op::TagResource | Op::UntagResource => {
+                let arn = input.resource_arn.text().unwrap_or("*");
+                self.tag_change()?.needs(on(arn
+                    .strip_prefix(&self.region.alarm_arn(""))
+                    .unwrap_or(arn))?)
+            }
+        })
+    }
+}

@@ -1,0 +1,55 @@
+//! How much of a BatchGetItem one answer may hold: 16 MB, and 1 MB of each partition. The rest is to be asked for again.
+
+use std::collections::HashMap;
+
+use crate::model::{Billing, IndexNumber, PartitionNumber};
+use crate::routing::{Position, TableRoute};
+
+/// Bytes of the items of one answer.
+const ANSWER_BYTES_MAX: u64 = 16 * 1024 * 1024;
+/// Bytes of the items of one partition in it.
+const PARTITION_BYTES_MAX: u64 = 1024 * 1024;
+
+/// What is left of an answer.
+#[derive(Debug)]
+pub(super) struct ResponseBudget {
+    whole: u64,
+    partitions: HashMap<(PartitionNumber, u64), u64>,
+}
+
+impl ResponseBudget {
+    pub(super) fn new() -> ResponseBudget {
+        ResponseBudget {
+            whole: ANSWER_BYTES_MAX,
+            partitions: HashMap::new(),
+        }
+    }
+
+    /// Takes room for the item at that position. An item that does not fit ends its partition's part, or the whole
+    /// answer, so that items come in the order of their keys.
+    pub(super) fn take(&mut self, table: &TableRoute, to: &Position, bytes: u64) -> bool {
+        let partition = table.at(IndexNumber::TABLE, to.position);
+        let number = partition.map_or(PartitionNumber::default(), |p| p.number);
+        let share = (number, share(table.table.record.billing, to.position));
+        let left = self.partitions.entry(share).or_insert(PARTITION_BYTES_MAX);
+        let fits = bytes <= *left && bytes <= self.whole;
+        if fits {
+            *left -= bytes;
+            self.whole -= bytes;
+        } else if bytes > self.whole {
+            self.whole = 0;
+        } else {
+            *left = 0;
+        }
+        fits
+    }
+}
+
+/// A table on demand begins with four partitions at AWS and with one here. Its answers are as large as at AWS when each
+/// quarter of its positions counts by itself.
+fn share(billing: Billing, position: u64) -> u64 {
+    match billing {
+        Billing::PayPerRequest => position >> 62,
+        Billing::Provisioned => 0,
+    }
+}

@@ -1,0 +1,299 @@
+//! The needs of operations on items. A batch has an action of its own, and each part of a transaction has that of its kind.
+
+use quorate_wire::access::keys;
+use quorate_wire::model::Operations;
+use serde::Deserialize;
+
+use quorate_dynamo_lang::{Condition, ConditionKind, Placeholders, Projection, Update};
+use quorate_wire::access::{Depth, Need};
+
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::items::get::projection;
+use crate::api::items::input::{
+    BatchGetInput, BatchWriteInput, GetInput, SearchInput, TransactGetInput, TransactWriteInput,
+    WriteInput, read,
+};
+use crate::api::items::search::key_condition;
+use crate::api::items::source::Source;
+use crate::api::model::Op;
+use crate::api::partiql;
+use crate::api::permissions::{Subject, Touched, tables};
+
+/// Tables of a batch, or parts of a transaction.
+const PARTS_MAX: usize = 100;
+
+/// The members that most policies are decided by. Reading only these skips the item.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Head {
+    table_name: Option<String>,
+    index_name: Option<String>,
+    return_consumed_capacity: Option<String>,
+}
+
+pub(crate) fn needs(
+    context: &Context<'_>,
+    body: &[u8],
+    depth: Depth,
+) -> Result<Vec<Need>, ApiError> {
+    let Some(operation) = Op::parse(context.operation) else {
+        return Ok(Vec::new());
+    };
+    if operation == Op::GetItem
+        && depth < Depth::Keys
+        && let Some(need) = get_item(context, body, depth)?
+    {
+        return Ok(vec![need]);
+    }
+    let action = context.operation;
+    let head = read::<Head>(body)?;
+    let table = Subject {
+        action,
+        table: head.table_name.as_deref(),
+        index: None,
+    };
+    let mut needs = match operation {
+        Op::GetItem => vec![table.need(context, depth, |_, touched| get(read(body)?, touched))?],
+        Op::PutItem | Op::UpdateItem | Op::DeleteItem => {
+            vec![table.need(context, depth, |_, touched| write(read(body)?, touched))?]
+        }
+        Op::Query | Op::Scan => {
+            let subject = Subject {
+                index: head.index_name.as_deref(),
+                ..table
+            };
+            vec![subject.need(context, depth, |source, touched| {
+                search(read(body)?, operation == Op::Query, source, touched)
+            })?]
+        }
+        Op::BatchGetItem => batch_get(context, read(body)?, depth)?,
+        Op::BatchWriteItem => batch_write(context, read(body)?, depth)?,
+        Op::TransactGetItems => transact_get(context, read(body)?, depth)?,
+        Op::TransactWriteItems => transact_write(context, read(body)?, depth)?,
+        Op::ExecuteStatement | Op::BatchExecuteStatement | Op::ExecuteTransaction => {
+            partiql::permissions::needs(context, body, depth)?
+        }
+        _ => return tables::needs(context, operation, body),
+    };
+    if !(1..=PARTS_MAX).contains(&needs.len()) {
+        return Err(ApiError::validation(format!(
+            "{action} must have from 1 to {PARTS_MAX} valid parts"
+        )));
+    }
+    for need in needs.iter_mut().filter(|need| !need.keys.is_empty()) {
+        let asked = head.return_consumed_capacity.as_deref().unwrap_or("NONE");
+        *need = std::mem::take(need).key(
+            keys::dynamodb::ReturnConsumedCapacity,
+            [format!("{asked:.16}")],
+        );
+    }
+    super::kms::with_item_needs(context, needs)
+}
+
+/// The cheapest operation feels a policy most, so it is parsed only once.
+fn get_item(context: &Context<'_>, body: &[u8], depth: Depth) -> Result<Option<Need>, ApiError> {
+    let input: Box<GetInput> = Box::new(read(body)?);
+    let Some(key) = &input.key else {
+        return Ok(None);
+    };
+    let need =
+        on(context.operation, input.table_name.as_deref()).need_of_item(context, depth, &key.0)?;
+    context.call.decoded.put(input);
+    Ok(need)
+}
+
+fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {
+    Subject {
+        action,
+        table,
+        index: None,
+    }
+}
+
+/// One more than is allowed, so that too many are refused without being read.
+fn parts<T>(all: Option<impl IntoIterator<Item = T>>) -> impl Iterator<Item = T> {
+    all.into_iter().flatten().take(PARTS_MAX + 1)
+}
+
+fn project(projection: Option<Projection>, touched: &mut Touched) {
+    touched.select(projection.is_some(), None);
+    touched.paths(projection.iter().flat_map(Projection::paths));
+}
+
+fn get(input: GetInput, touched: &mut Touched) -> Result<(), ApiError> {
+    project(
+        projection(
+            input.projection_expression.as_deref(),
+            input.attributes_to_get.as_deref(),
+            &input.expression_attribute_names,
+        )?,
+        touched,
+    );
+    touched.items.extend(input.key.map(|key| key.0));
+    Ok(())
+}
+
+fn write(input: WriteInput, touched: &mut Touched) -> Result<(), ApiError> {
+    let mut placeholders = Placeholders::new(
+        input.expression_attribute_names,
+        input.expression_attribute_values.map(|values| values.0),
+    )?;
+    if let Some(text) = &input.update_expression {
+        touched.paths(Update::parse(text, &mut placeholders)?.attributes());
+    }
+    if let Some(text) = &input.condition_expression {
+        touched.paths(
+            Condition::parse(ConditionKind::Condition, text, &mut placeholders)?.attributes(),
+        );
+    }
+    touched
+        .attributes
+        .extend(input.attribute_updates.unwrap_or_default().into_keys());
+    touched
+        .attributes
+        .extend(input.expected.unwrap_or_default().into_keys());
+    touched
+        .items
+        .extend(input.item.into_iter().chain(input.key).map(|item| item.0));
+    touched.returns(
+        input.return_values.as_deref(),
+        input.return_values_on_condition_check_failure.as_deref(),
+    );
+    Ok(())
+}
+
+fn search(
+    mut input: SearchInput,
+    is_query: bool,
+    source: &Source<'_>,
+    touched: &mut Touched,
+) -> Result<(), ApiError> {
+    let values = input
+        .expression_attribute_values
+        .take()
+        .map(|values| values.0);
+    let mut placeholders = Placeholders::new(input.expression_attribute_names.take(), values)?;
+    match is_query.then(|| key_condition(&mut input, source, &mut placeholders)) {
+        Some(Ok(condition)) => {
+            touched
+                .attributes
+                .extend(condition.range.map(|(name, _)| name));
+            touched.items.push(
+                condition
+                    .hash
+                    .into_iter()
+                    .chain(condition.range_equals)
+                    .collect(),
+            );
+        }
+        Some(Err(_)) => touched.is_unknown = true,
+        None => {}
+    }
+    if let Some(text) = &input.filter_expression {
+        touched
+            .paths(Condition::parse(ConditionKind::Filter, text, &mut placeholders)?.attributes());
+    }
+    if let Some(text) = &input.projection_expression {
+        touched.paths(Projection::parse(text, &mut placeholders)?.paths());
+    }
+    let is_projected = input.projection_expression.is_some() || input.attributes_to_get.is_some();
+    match input.select {
+        Some(select) => touched.key(keys::dynamodb::Select, select),
+        None => touched.select(is_projected, input.index_name.as_deref()),
+    }
+    touched
+        .attributes
+        .extend(input.attributes_to_get.unwrap_or_default());
+    touched.attributes.extend(
+        input
+            .query_filter
+            .into_iter()
+            .chain(input.scan_filter)
+            .flatten()
+            .map(|(name, _)| name),
+    );
+    Ok(())
+}
+
+fn batch_get(
+    context: &Context<'_>,
+    input: BatchGetInput,
+    depth: Depth,
+) -> Result<Vec<Need>, ApiError> {
+    let needs = parts(input.request_items).map(|(table, part)| {
+        on("BatchGetItem", Some(&table)).need(context, depth, |_, touched| {
+            project(
+                projection(
+                    part.projection_expression.as_deref(),
+                    part.attributes_to_get.as_deref(),
+                    &part.expression_attribute_names,
+                )?,
+                touched,
+            );
+            touched
+                .items
+                .extend(part.keys.into_iter().flatten().map(|key| key.0));
+            Ok(())
+        })
+    });
+    needs.collect()
+}
+
+fn batch_write(
+    context: &Context<'_>,
+    input: BatchWriteInput,
+    depth: Depth,
+) -> Result<Vec<Need>, ApiError> {
+    let needs = parts(input.request_items).map(|(table, requests)| {
+        on("BatchWriteItem", Some(&table)).need(context, depth, |_, touched| {
+            let items = requests.into_iter().flat_map(|it| {
+                [
+                    it.put_request.and_then(|put| put.item),
+                    it.delete_request.and_then(|delete| delete.key),
+                ]
+            });
+            touched.items.extend(items.flatten().map(|item| item.0));
+            Ok(())
+        })
+    });
+    needs.collect()
+}
+
+fn transact_get(
+    context: &Context<'_>,
+    input: TransactGetInput,
+    depth: Depth,
+) -> Result<Vec<Need>, ApiError> {
+    let gets = parts(input.transact_items).map(|part| part.get.unwrap_or_default());
+    gets.map(|mut input| {
+        on("GetItem", input.table_name.take().as_deref())
+            .need(context, depth, |_, touched| get(input, touched))
+    })
+    .collect()
+}
+
+fn transact_write(
+    context: &Context<'_>,
+    input: TransactWriteInput,
+    depth: Depth,
+) -> Result<Vec<Need>, ApiError> {
+    let all = input.transact_items.into_iter().flatten();
+    let all = all.flat_map(|it| {
+        [
+            ("ConditionCheckItem", it.condition_check),
+            ("PutItem", it.put),
+            ("DeleteItem", it.delete),
+            ("UpdateItem", it.update),
+        ]
+    });
+    let writes = parts(Some(
+        all.filter_map(|(action, input)| Some((action, input?))),
+    ));
+    writes
+        .map(|(action, mut input)| {
+            on(action, input.table_name.take().as_deref())
+                .need(context, depth, |_, touched| write(input, touched))
+        })
+        .collect()
+}

@@ -1,0 +1,84 @@
+//! The caller's needs on the KMS keys of tables.
+
+use quorate_base::Arn;
+use quorate_control::{CatalogError, View};
+use quorate_kms::Via;
+use quorate_wire::access::Need;
+
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::model::TableRecord;
+
+/// A table as KMS's encryption context names it.
+pub(super) struct Encrypted<'a>([(&'a str, &'a str); 2]);
+
+impl<'a> Encrypted<'a> {
+    pub(super) fn new(table: &'a str, account: &'a str) -> Encrypted<'a> {
+        Encrypted([
+            ("aws:dynamodb:tableName", table),
+            ("aws:dynamodb:subscriberId", account),
+        ])
+    }
+
+    pub(super) fn via(&self) -> Via<'_> {
+        Via {
+            service: "dynamodb",
+            context: &self.0,
+        }
+    }
+
+    /// The key's own region decides, also for a replica.
+    pub(super) fn decrypt(
+        &self,
+        view: &View,
+        table: &TableRecord,
+    ) -> Result<Vec<Need>, CatalogError> {
+        let own = self
+            .via()
+            .needs(view, table.sse_key_arn.as_deref(), &["Decrypt"])?;
+        let key = table
+            .sse_key_arn
+            .as_ref()
+            .filter(|_| own.is_empty())
+            .and_then(|arn| arn.parse::<Arn>().ok());
+        let Some(key) = key.filter(|key| key.resource.starts_with("key/")) else {
+            return Ok(own);
+        };
+        let others = table
+            .key_regions()
+            .into_iter()
+            .filter(|region| *region != key.region);
+        let arns = others.map(|region| Arn {
+            region,
+            ..key.clone()
+        });
+        Ok(arns
+            .map(|arn| self.via().foreign_need(&arn.to_string(), "Decrypt"))
+            .collect())
+    }
+}
+
+/// Adds `kms:Decrypt` for the table of each need.
+pub(super) fn with_item_needs(
+    context: &Context<'_>,
+    mut needs: Vec<Need>,
+) -> Result<Vec<Need>, ApiError> {
+    let mut added = Vec::new();
+    let mut last = None;
+    for name in needs
+        .iter()
+        .filter_map(|need| need.resource.split('/').nth(1))
+    {
+        if last.replace(name) != Some(name)
+            && let Some(route) = context.region.calls.table(name)?
+            && route.table.record.sse_key_arn.is_some()
+        {
+            added.extend(
+                Encrypted::new(name, context.account.as_str())
+                    .decrypt(context.catalog().view(), &route.table.record)?,
+            );
+        }
+    }
+    needs.append(&mut added);
+    Ok(needs)
+}

@@ -1,0 +1,197 @@
+//! The table or index that a request reads or writes, and the condition keys of that access.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use quorate_wire::access::keys;
+use quorate_wire::access::keys::ConditionKey;
+
+use quorate_dynamo_lang::{AttributeValue, Item, Path};
+use quorate_wire::access::{Depth, Need};
+
+use crate::api::constraints::table_of;
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::items::source::Source;
+use crate::model::KeyRole;
+use crate::routing::TableRoute;
+
+const KEY_PARTS: [ConditionKey; 4] = [
+    keys::dynamodb::FirstPartitionKeyValues,
+    keys::dynamodb::SecondPartitionKeyValues,
+    keys::dynamodb::ThirdPartitionKeyValues,
+    keys::dynamodb::FourthPartitionKeyValues,
+];
+
+/// One access to a table or an index.
+pub(crate) struct Subject<'a> {
+    pub(crate) action: &'a str,
+    /// A name or an ARN.
+    pub(crate) table: Option<&'a str>,
+    pub(crate) index: Option<&'a str>,
+}
+
+/// The parts of a table that an access names.
+#[derive(Default)]
+pub(crate) struct Touched {
+    /// Keys or whole items.
+    pub(crate) items: Vec<Item>,
+    pub(crate) attributes: BTreeSet<String>,
+    /// Further condition keys.
+    pub(crate) keys: Vec<(ConditionKey, String)>,
+    /// Set if the request does not fit the schema. The reason would tell the schema to a caller without rights.
+    pub(crate) is_unknown: bool,
+}
+
+impl Touched {
+    pub(crate) fn paths<'p>(&mut self, paths: impl IntoIterator<Item = &'p Path>) {
+        self.attributes
+            .extend(paths.into_iter().map(|path| path.attribute.clone()));
+    }
+
+    pub(crate) fn key(&mut self, name: ConditionKey, value: impl ToString) {
+        self.keys.push((name, value.to_string()));
+    }
+
+    /// `Select` has a value also where the request gives none. Otherwise a read of whole items would pass `…IfExists`.
+    pub(crate) fn select(&mut self, is_projected: bool, index: Option<&str>) {
+        self.key(
+            keys::dynamodb::Select,
+            match (is_projected, index) {
+                (true, _) => "SPECIFIC_ATTRIBUTES",
+                (false, Some(_)) => "ALL_PROJECTED_ATTRIBUTES",
+                (false, None) => "ALL_ATTRIBUTES",
+            },
+        );
+    }
+
+    /// A failed condition can return the whole item too.
+    pub(crate) fn returns(&mut self, values: Option<&str>, on_failure: Option<&str>) {
+        for value in on_failure
+            .filter(|word| *word != "NONE")
+            .into_iter()
+            .chain([values.unwrap_or("NONE")])
+        {
+            self.key(keys::dynamodb::ReturnValues, value);
+        }
+    }
+}
+
+impl Subject<'_> {
+    /// The need without condition keys, and the table if it exists.
+    fn resolve(&self, context: &Context<'_>) -> Result<(Need, Option<Arc<TableRoute>>), ApiError> {
+        let name = table_of(context, self.table.unwrap_or("*"))?;
+        let region = context.region.name.as_str();
+        let account = context.account.as_str();
+        let (slash, index) = self.index.map_or(("", ""), |index| ("/index/", index));
+        let arn = [
+            "arn:aws:dynamodb:",
+            region,
+            ":",
+            account,
+            ":table/",
+            name,
+            slash,
+            index,
+        ]
+        .concat();
+        let mut need = Need::new(["dynamodb:", self.action].concat(), arn);
+        let route = context.region.calls.table(name)?;
+        need.policy = route.as_ref().and_then(|route| route.policy());
+        Ok((need, route))
+    }
+
+    /// The fast path for one item. None if the table is missing or has a KMS key, or if policies read more than the leading key.
+    pub(super) fn need_of_item(
+        &self,
+        context: &Context<'_>,
+        depth: Depth,
+        key: &Item,
+    ) -> Result<Option<Need>, ApiError> {
+        let (need, route) = self.resolve(context)?;
+        let Some(route) = route.filter(|route| route.table.record.sse_key_arn.is_none()) else {
+            return Ok(None);
+        };
+        Ok(match depth.max(policy_depth(&need)) {
+            Depth::Resources => Some(need),
+            Depth::LeadingKeys => {
+                let leading = route
+                    .table
+                    .record
+                    .keys
+                    .iter()
+                    .find(|element| element.role == KeyRole::Hash);
+                Some(need.key(
+                    keys::dynamodb::LeadingKeys,
+                    leading.and_then(|element| key_text(key.get(&element.name)?)),
+                ))
+            }
+            Depth::Keys => None,
+        })
+    }
+
+    /// `describe` runs only if some policy reads condition keys.
+    pub(crate) fn need(
+        &self,
+        context: &Context<'_>,
+        depth: Depth,
+        describe: impl FnOnce(&Source<'_>, &mut Touched) -> Result<(), ApiError>,
+    ) -> Result<Need, ApiError> {
+        let (mut need, route) = self.resolve(context)?;
+        let Some(route) = route else {
+            return Ok(need.with_unknown_keys());
+        };
+        if depth.max(policy_depth(&need)) == Depth::Resources {
+            return Ok(need);
+        }
+        need = need.resource_tags(&route.table.record.tags);
+        let Ok(source) = Source::find(&route.table.record, self.index) else {
+            return Ok(need.with_unknown_service_keys());
+        };
+        let mut touched = Touched::default();
+        describe(&source, &mut touched)?;
+        if touched.is_unknown {
+            return Ok(need.with_unknown_service_keys());
+        }
+        for ((attribute, _), part) in source.keys.hash.iter().zip(KEY_PARTS) {
+            let values = BTreeSet::from_iter(
+                touched
+                    .items
+                    .iter()
+                    .filter_map(|item| key_text(item.get(attribute)?)),
+            );
+            need = need.key(part, &values);
+            if part == KEY_PARTS[0] {
+                need = need.key(keys::dynamodb::LeadingKeys, values);
+            }
+        }
+        if context.operation.contains("Transact") {
+            touched.key(keys::dynamodb::EnclosingOperation, context.operation);
+        }
+        touched
+            .attributes
+            .extend(touched.items.into_iter().flat_map(Item::into_keys));
+        for (key, value) in touched.keys {
+            need = need.key(key, [value]);
+        }
+        Ok(need.key(keys::dynamodb::Attributes, touched.attributes))
+    }
+}
+
+fn policy_depth(need: &Need) -> Depth {
+    need.policy
+        .as_ref()
+        .map_or(Depth::Resources, |policy| policy.depth())
+}
+
+/// Numbers are in their one normal form, so `1.0` does not get past a Deny of `1`.
+fn key_text(value: &AttributeValue) -> Option<String> {
+    match value {
+        AttributeValue::S(text) => Some(text.clone()),
+        AttributeValue::N(number) => Some(number.to_string()),
+        AttributeValue::B(bytes) => Some(STANDARD.encode(bytes)),
+        _ => None,
+    }
+}

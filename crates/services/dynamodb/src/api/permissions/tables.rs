@@ -1,0 +1,295 @@
+//! The needs of operations on tables, backups and streams.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_wire::access::{Demand, Lookup, Need};
+use quorate_wire::model::Operations;
+use serde_json::Value;
+
+use quorate_base::Arn;
+use quorate_kms::Via;
+use quorate_wire::access::with_tagging;
+
+use super::kms::{Encrypted, with_item_needs};
+use crate::api::context::Context;
+use crate::api::error::ApiError;
+use crate::api::items::input::read;
+use crate::api::model::{Op, member as m};
+use crate::api::streams::iterated_stream;
+
+const BODY_BYTES_MAX: usize = 1 << 20;
+/// AWS fills a replica or a restored table with its caller's permission for these.
+const FILLING: [Op; 7] = [
+    Op::Scan,
+    Op::Query,
+    Op::GetItem,
+    Op::PutItem,
+    Op::UpdateItem,
+    Op::DeleteItem,
+    Op::BatchWriteItem,
+];
+/// The first of these that an operation has names its resource. Without one it is `table/*`.
+const RESOURCES: [&str; 10] = [
+    m::TableName,
+    m::ResourceArn,
+    m::BackupArn,
+    m::SourceTableName,
+    m::SourceTableArn,
+    m::TableArn,
+    m::ExportArn,
+    m::ImportArn,
+    m::GlobalTableName,
+    m::StreamArn,
+];
+
+pub(super) fn needs(
+    context: &Context<'_>,
+    operation: Op,
+    body: &[u8],
+) -> Result<Vec<Need>, ApiError> {
+    if body.len() > BODY_BYTES_MAX {
+        return Err(ApiError::too_large());
+    }
+    let body: Value = read(body)?;
+    let mut members = RESOURCES
+        .into_iter()
+        .filter(|member| operation.signature().has(member));
+    let named = members
+        .find_map(|member| body[member].as_str())
+        .unwrap_or("*");
+    let own = on(context, operation, named);
+    Ok(match operation {
+        Op::ListBackups => vec![on(context, operation, "*")],
+        Op::ListStreams => vec![Need::new(own.action, own.resource + "/stream/*")],
+        Op::GetRecords => {
+            let stream = iterated_stream(context, text(&body[m::ShardIterator]))?;
+            with_item_needs(context, vec![on(context, operation, &stream)])?
+        }
+        Op::TagResource | Op::UntagResource => settings(own, &body),
+        Op::EnableKinesisStreamingDestination => {
+            let mut needs = with_item_needs(context, vec![own])?;
+            needs.push(Need::new("kinesis:PutRecords", text(&body[m::StreamArn])));
+            needs
+        }
+        Op::DescribeContributorInsights | Op::UpdateContributorInsights => {
+            let own = body[m::IndexName].as_str().map_or(own, |index| {
+                on(context, operation, &format!("{named}/index/{index}"))
+            });
+            // Its reports show the table's keys.
+            if operation == Op::UpdateContributorInsights {
+                with_item_needs(context, vec![own])?
+            } else {
+                vec![own]
+            }
+        }
+        Op::CreateTable => creation(context, operation, &body)?,
+        Op::ImportTable => {
+            let source = &body[m::S3BucketSource];
+            let objects = objects(
+                "s3:GetObject",
+                &format!(
+                    "{}/{}",
+                    text(&source[m::S3Bucket]),
+                    text(&source["S3KeyPrefix"])
+                ),
+            );
+            [
+                creation(context, operation, &body[m::TableCreationParameters])?,
+                vec![objects.for_each_object()],
+            ]
+            .concat()
+        }
+        Op::ExportTableToPointInTime => {
+            let folder = format!("{}/{}", text(&body[m::S3Bucket]), text(&body[m::S3Prefix]));
+            let written = objects(
+                "s3:PutObject",
+                &format!("{}/AWSDynamoDB/", folder.trim_end_matches('/')),
+            );
+            [with_item_needs(context, vec![own])?, vec![written]].concat()
+        }
+        Op::RestoreTableFromBackup | Op::RestoreTableToPointInTime => {
+            let target = on(
+                context,
+                Op::PutItem,
+                body[m::TargetTableName].as_str().unwrap_or("*"),
+            );
+            let is_live_here = operation == Op::RestoreTableToPointInTime && own.region.is_none();
+            let mut needs = if is_live_here {
+                with_item_needs(context, vec![own])?
+            } else {
+                vec![own.looked_up(Lookup::Data)]
+            };
+            needs.push(target.clone());
+            needs.extend(FILLING.map(|action| step(&target, action)));
+            needs.extend(attaching(
+                context,
+                &target,
+                &body[m::SSESpecificationOverride],
+            )?);
+            needs
+        }
+        Op::UpdateTable => {
+            let mut needs = vec![own.clone()];
+            if !body[m::SSESpecification].is_null() {
+                needs = with_item_needs(context, needs)?;
+            }
+            needs.extend(attaching(context, &own, &body[m::SSESpecification])?);
+            needs.extend(replicas(context, &own, &body)?);
+            needs
+        }
+        _ => vec![own],
+    })
+}
+
+/// A need on a table, or on something below it.
+fn on(context: &Context<'_>, operation: Op, named: &str) -> Need {
+    let action = format!("dynamodb:{}", operation.name());
+    let need = match named.parse::<Arn>() {
+        Ok(arn) if arn.region != context.region.name => {
+            Need::new(action, named).in_resource_region()
+        }
+        _ => Need::new(
+            action,
+            context.table_arn(named.split_once(":table/").map_or(named, |(_, path)| path)),
+        ),
+    };
+    need.looked_up(Lookup::Resource)
+}
+
+/// A step on a table that the call creates, and that has neither tags nor a policy yet.
+fn step(table: &Need, operation: Op) -> Need {
+    Need::new(format!("dynamodb:{}", operation.name()), &table.resource)
+        .in_resource_region()
+        .via("dynamodb")
+        .demanding(Demand::AllowIfStrict)
+}
+
+fn objects(action: &str, prefix: &str) -> Need {
+    Need::new(action, format!("arn:aws:s3:::{prefix}*"))
+        .via("dynamodb")
+        .with_unknown_service_keys()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// Tags and a policy need their own rights also when a table is created with them.
+fn settings(own: Need, body: &Value) -> Vec<Need> {
+    let text = |value: &Value| text(value).to_owned();
+    let added = BTreeMap::from_iter(
+        list(&body[m::Tags]).map(|tag| (text(&tag["Key"]), text(&tag["Value"]))),
+    );
+    let mut needs = with_tagging(
+        own,
+        &added,
+        &Vec::from_iter(list(&body[m::TagKeys]).map(text)),
+    );
+    if !body[m::ResourcePolicy].is_null() {
+        needs.push(needs[0].for_action("dynamodb:PutResourcePolicy"));
+    }
+    needs
+}
+
+fn creation(context: &Context<'_>, operation: Op, table: &Value) -> Result<Vec<Need>, ApiError> {
+    let own = on(
+        context,
+        operation,
+        table[m::TableName].as_str().unwrap_or("*"),
+    );
+    let key = attaching(context, &own, &table[m::SSESpecification])?;
+    Ok([settings(own, table), key].concat())
+}
+
+fn encrypted<'a>(context: &Context<'a>, table: &'a Need) -> Encrypted<'a> {
+    Encrypted::new(
+        table.resource.split('/').nth(1).unwrap_or_default(),
+        context.account.as_str(),
+    )
+}
+
+fn attaching(
+    context: &Context<'_>,
+    table: &Need,
+    specification: &Value,
+) -> Result<Vec<Need>, ApiError> {
+    Ok(encrypted(context, table).via().needs(
+        context.catalog().view(),
+        specification["KMSMasterKeyId"].as_str(),
+        Via::ATTACH,
+    )?)
+}
+
+/// A replica is a table of another region. Source: "Using IAM with global tables" in the developer guide.
+fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>, ApiError> {
+    let there = |action: &str, region: &str| {
+        let arn =
+            format!("{:.512}", own.resource).replacen(context.region.name.as_str(), region, 1);
+        Need::new(format!("dynamodb:{action}"), arn).in_resource_region()
+    };
+    let asked = |member: &str, verb: &str| {
+        let actions = list(&body[member]).filter_map(|update| {
+            Some((
+                update[verb]["RegionName"].as_str()?,
+                update[verb]["KMSMasterKeyId"].as_str(),
+            ))
+        });
+        Some(BTreeSet::from_iter(actions))
+            .filter(|all| all.len() <= 100)
+            .ok_or_else(ApiError::too_large)
+    };
+    let mut needs = Vec::new();
+    let created = asked(m::ReplicaUpdates, "Create")?;
+    let updated = asked(m::ReplicaUpdates, "Update")?;
+    for (region, _) in &created {
+        let replica = there("CreateTableReplica", region);
+        needs.extend([
+            own.for_action("dynamodb:Scan").looked_up(Lookup::Data),
+            replica.clone(),
+            step(&replica, Op::CreateTable),
+        ]);
+        needs.extend(FILLING.map(|action| step(&replica, action)));
+    }
+    for (region, key) in &updated {
+        needs.push(
+            there("UpdateTable", region).looked_up(key.map_or(Lookup::Resource, |_| Lookup::Data)),
+        );
+    }
+    for (region, key) in created
+        .iter()
+        .chain(&updated)
+        .filter_map(|(region, key)| Some((region, (*key)?)))
+    {
+        let name = key.rsplit(':').next().unwrap_or_default();
+        let arn = format!(
+            "arn:aws:kms:{region}:{}:{}{name}",
+            context.account,
+            if name.contains('/') { "" } else { "key/" }
+        );
+        needs.extend(
+            Via::ATTACH
+                .iter()
+                .map(|operation| encrypted(context, own).via().foreign_need(&arn, operation)),
+        );
+    }
+    for (region, _) in asked(m::ReplicaUpdates, "Delete")? {
+        let replica = there("DeleteTableReplica", region);
+        needs.extend(
+            [replica.clone(), step(&replica, Op::DeleteTable)]
+                .map(|need| need.looked_up(Lookup::Resource)),
+        );
+    }
+    for verb in ["Create", "Delete"] {
+        for (region, _) in asked(m::GlobalTableWitnessUpdates, verb)? {
+            needs.push(
+                there(&format!("{verb}GlobalTableWitness"), region)
+                    .demanding(Demand::AllowIfStrict),
+            );
+        }
+    }
+    Ok(needs)
+}

@@ -1,0 +1,334 @@
+//! What one Sentinel watches, brought to what the catalog says, and what it says back.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use quorate_control::{CatalogError, Stored, next_tick};
+use quorate_engines::redis::RedisTls;
+use quorate_engines::sentinel::{RunningSentinel, SentinelEvents, WatchedMaster, Watching};
+
+use crate::agent::driver::StepError;
+use crate::agent::election::Election;
+use crate::agent::host::AgentHost;
+use crate::agent::sentinel::others::introduce;
+use crate::decide::successor::{is_blind, primary_to_watch, quorum};
+use crate::model::{Cache, Desired, Shard, ShardNumber, Watched};
+
+/// Longest time between two looks at the Sentinel; it tells of elections by itself.
+const POLL_EVERY: Duration = Duration::from_millis(500);
+/// After this long without news, the Sentinel is polled like an idle member.
+const IDLE_AFTER: Duration = Duration::from_secs(15);
+/// Pause after something failed.
+const RETRY: Duration = Duration::from_millis(500);
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Runs this node's Sentinels while there is something to watch, until `stop`.
+pub(crate) async fn run_sentinels(host: Arc<AgentHost>, stop: CancellationToken) {
+    tokio::join!(
+        run_sentinel(host.clone(), RedisTls::Off, stop.clone()),
+        run_sentinel(host, RedisTls::Only, stop),
+    );
+}
+
+async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationToken) {
+    let mut bell = host.catalog.view().watch(&[String::from("elasticache/")]);
+    let polling = host.lease.polling().clone();
+    let mut supervisor = SentinelSupervisor {
+        news_at: Instant::now(),
+        host,
+        tls,
+        running: None,
+        events: None,
+        watching: BTreeMap::new(),
+        others: Vec::new(),
+    };
+    loop {
+        bell.mark_unchanged();
+        let pause = match supervisor.poll_once().await {
+            Ok(()) if supervisor.news_at.elapsed() > IDLE_AFTER => polling.idle_period(),
+            Ok(()) => POLL_EVERY,
+            Err(e) => {
+                tracing::warn!(error = %e, "supervising the Sentinel failed and will be retried");
+                tokio::select! {
+                    () = tokio::time::sleep(RETRY) => continue,
+                    () = stop.cancelled() => break,
+                }
+            }
+        };
+        tokio::select! {
+            () = next_tick(pause) => continue,
+            () = polling.alerted() => {}
+            () = supervisor.turned() => {}
+            _ = bell.changed() => {}
+            () = stop.cancelled() => break,
+        }
+        supervisor.news_at = Instant::now();
+    }
+    if let Some(sentinel) = supervisor.running
+        && sentinel.process().stop(STOP_TIMEOUT).await.is_err()
+    {
+        sentinel.process().kill().await;
+    }
+}
+
+/// What is to be watched, under the name of a cache.
+struct Wanted {
+    cache: Stored<Cache>,
+    shard: ShardNumber,
+    primary: SocketAddr,
+    elected: u64,
+}
+
+/// One Sentinel's keeper.
+pub(super) struct SentinelSupervisor {
+    pub(super) host: Arc<AgentHost>,
+    pub(super) tls: RedisTls,
+    running: Option<RunningSentinel>,
+    events: Option<SentinelEvents>,
+    news_at: Instant,
+    /// The caches that the Sentinel was told to watch, by name.
+    watching: BTreeMap<String, MonitoredCache>,
+    /// The other Sentinels, as it was last told of them.
+    others: Vec<(String, SocketAddr)>,
+}
+
+/// A cache as its Sentinel was told of it.
+struct MonitoredCache {
+    resource_id: String,
+    /// The epoch of the last primary that it was told of.
+    elected: u64,
+}
+
+impl MonitoredCache {
+    /// Whether the Sentinel has elected a primary itself, and is done with it. It then keeps trying to publish that on the
+    /// engine, until it watches anew. The record also wins that way if it has named another primary at the same epoch.
+    fn is_overtaken(&self, master: &WatchedMaster, wanted: &Wanted) -> bool {
+        let epoch = master.config_epoch;
+        !master.failing_over && epoch > self.elected && epoch <= wanted.elected
+    }
+}
+
+impl SentinelSupervisor {
+    async fn poll_once(&mut self) -> Result<(), StepError> {
+        if let Some(exit) = self.running.as_ref().and_then(|r| r.process().exit()) {
+            tracing::warn!(?exit, "the Sentinel has ended");
+            self.running = None;
+        }
+        let wanted = self.wanted()?;
+        if self.running.is_none() {
+            for name in std::mem::take(&mut self.watching).into_keys() {
+                self.host.forget_election(&name);
+            }
+            self.events = None;
+            if wanted.is_empty() {
+                return self.release().await;
+            }
+            // No further than the others: one that is ahead ignores their election, and wins a second one beside it.
+            let epoch = wanted.values().map(|wanted| wanted.elected).max();
+            self.running = Some(self.start(epoch.unwrap_or(0)).await?);
+        }
+        if let (Some(sentinel), None) = (&self.running, &self.events) {
+            self.events = Some(sentinel.events().await?);
+        }
+        self.watch(&wanted).await?;
+        self.release().await
+    }
+
+    /// Waits until the Sentinel says that another server is the primary; for ever when none runs.
+    async fn turned(&mut self) {
+        match &mut self.events {
+            Some(events) => {
+                if !events.turned().await {
+                    self.events = None;
+                }
+            }
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Brings what the Sentinel watches to what it is to watch, and takes its elections over.
+    async fn watch(&mut self, wanted: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
+        let Some(sentinel) = &self.running else {
+            return Ok(());
+        };
+        let masters = sentinel.client().watched().await?;
+        if self.host.lease.polling().is_alert(|_| true)
+            || masters.iter().any(|master| master.is_silent || master.down)
+        {
+            self.news_at = Instant::now();
+        }
+        let is_stale = |master: &&WatchedMaster| {
+            let both = self
+                .watching
+                .get(&master.name)
+                .zip(wanted.get(&master.name));
+            both.is_none_or(|(told, wanted)| {
+                told.resource_id != wanted.cache.record.resource_id
+                    || told.is_overtaken(master, wanted)
+                    || is_blind(seen(master), master.address, wanted.primary)
+            })
+        };
+        let stale: Vec<&WatchedMaster> = masters.iter().filter(is_stale).collect();
+        for master in stale {
+            sentinel.client().unwatch(&master.name).await?;
+            self.watching.remove(&master.name);
+            self.host.forget_election(&master.name);
+        }
+        let own = sentinel.client();
+        // One that has lost its disk returns on another port.
+        let others = self.host.other_sentinels(self.tls)?;
+        for master in &masters {
+            if others != self.others || usize::from(master.other_sentinels) < others.len() {
+                introduce(own, master, &others).await?;
+            }
+        }
+        self.others = others;
+        for master in &masters {
+            if let Some(wanted) = wanted.get(&master.name)
+                && let Some(told) = self.watching.get_mut(&master.name)
+            {
+                if master.config_epoch < wanted.elected {
+                    // The Sentinel switches as it would for another one's election, and tells its clients.
+                    let news = WatchedMaster::told(&master.name, wanted.primary, wanted.elected);
+                    introduce(own, &news, &self.others).await?;
+                    told.elected = wanted.elected;
+                }
+                self.host
+                    .note_election(&master.name, master.address, seen(master));
+                let shard = wanted.cache.record.topology.shards.get(&wanted.shard);
+                if let Some(leader) = shard.and_then(|shard| shard.member_at(master.address)) {
+                    let election = Election {
+                        shard: wanted.shard,
+                        leader,
+                        config_epoch: master.config_epoch,
+                    };
+                    self.host.take_over(&wanted.cache, election).await?;
+                }
+            }
+        }
+        let watched = masters
+            .iter()
+            .filter(|master| self.watching.contains_key(&master.name));
+        let watched = watched.filter_map(|master| Some((master, wanted.get(&master.name)?)));
+        // A Sentinel that was just told of a successor has no election to prepare.
+        let watched = watched.filter(|(master, wanted)| master.config_epoch >= wanted.elected);
+        try_join_all(watched.map(|(master, wanted)| {
+            self.host
+                .steer_election(own, master, &wanted.cache, wanted.shard)
+        }))
+        .await?;
+        self.begin_watching(wanted).await
+    }
+
+    /// Has the Sentinel watch what it does not yet.
+    async fn begin_watching(&mut self, all: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
+        let Some(sentinel) = &self.running else {
+            return Ok(());
+        };
+        for (name, wanted) in all {
+            if self.watching.contains_key(name) {
+                continue;
+            }
+            // What a node that has just started sees may be of the past. Told of a primary that was replaced, the Sentinel would
+            // know that one alone as a replica, and could promote it.
+            let newest = self.host.catalog.read::<Cache>(name).await?;
+            let newest = newest.and_then(|cache| {
+                let shard = cache.record.topology.shards.get(&wanted.shard)?;
+                Some((primary_to_watch(&cache.record, shard)?, shard.elected))
+            });
+            let Some((_, elected)) = newest.filter(|(primary, _)| *primary == wanted.primary)
+            else {
+                continue;
+            };
+            let watching = Watching {
+                name: name.clone(),
+                primary: wanted.primary,
+                quorum: quorum(Watched::default()),
+                password: wanted.cache.record.inner_password.clone(),
+                hides_config: wanted.cache.record.hides_config,
+            };
+            sentinel.client().watch(&watching).await?;
+            // Without the epoch it would go by what any other one says, also of a primary that was replaced.
+            let known = WatchedMaster::told(name, wanted.primary, elected);
+            introduce(sentinel.client(), &known, &self.others).await?;
+            let resource_id = wanted.cache.record.resource_id.clone();
+            self.watching.insert(
+                name.clone(),
+                MonitoredCache {
+                    resource_id,
+                    elected,
+                },
+            );
+        }
+        Ok(())
+    }
+
+    /// Says of the shards whose primary is about to change without loss that this Sentinel has let go of them.
+    async fn release(&self) -> Result<(), StepError> {
+        let node = &self.host.config.node;
+        for cache in self.host.catalog.view().table::<Cache>()?.iter() {
+            if self.watching.contains_key(&cache.id) || !self.is_in_charge(&cache.record) {
+                continue;
+            }
+            let mut shards = cache.record.topology.shards.values();
+            let waited_for = |shard: &Shard| {
+                let coordinated = shard.coordinated.as_ref();
+                coordinated.is_some_and(|c| !c.released.contains(node))
+            };
+            if !shards.any(waited_for) {
+                continue;
+            }
+            let change = |cache: &mut Cache| {
+                for shard in cache.topology.shards.values_mut() {
+                    if let Some(coordinated) = &mut shard.coordinated {
+                        coordinated.released.insert(node.clone());
+                    }
+                }
+            };
+            self.host.change(cache, None, change).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether caches like this one are this Sentinel's.
+    fn is_in_charge(&self, cache: &Cache) -> bool {
+        cache.settings.transit_encryption == (self.tls == RedisTls::Only)
+    }
+
+    /// The shards that this Sentinel is to watch.
+    fn wanted(&self) -> Result<BTreeMap<String, Wanted>, CatalogError> {
+        let mut wanted = BTreeMap::new();
+        for cache in self.host.catalog.view().table::<Cache>()?.iter() {
+            let record = &cache.record;
+            let served = record.desired == Desired::Running && self.is_in_charge(record);
+            let Some((number, shard)) = record.topology.shards.iter().next().filter(|_| served)
+            else {
+                continue;
+            };
+            if let Some(primary) = primary_to_watch(record, shard) {
+                let entry = Wanted {
+                    cache: cache.clone(),
+                    shard: *number,
+                    primary,
+                    elected: shard.elected,
+                };
+                wanted.insert(cache.id.clone(), entry);
+            }
+        }
+        Ok(wanted)
+    }
+}
+
+pub(super) fn seen(master: &WatchedMaster) -> Watched {
+    Watched {
+        others: master.other_sentinels,
+        replicas: master.replicas,
+        down: master.down,
+    }
+}

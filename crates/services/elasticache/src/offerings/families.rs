@@ -1,0 +1,191 @@
+//! Versions and families of parameter groups.
+
+use crate::model::Engine;
+
+/// AWS tells versions with this many numbers.
+const VERSION_NUMBERS: usize = 3;
+
+/// A version's numbers, to compare versions by: `7.0.15` is above `7.0.9`.
+#[must_use]
+pub fn version_key(version: &str) -> Vec<u64> {
+    let numbers = version.split('.').map(|part| part.parse().unwrap_or(0));
+    numbers.collect()
+}
+
+/// The family of an engine's version: `redis7`, `redis6.x`, `valkey8`, `memcached1.6`. None for versions that no family is
+/// known for.
+#[must_use]
+pub fn family_of(engine: Engine, version: &str) -> Option<String> {
+    let key = version_key(version);
+    let major = *key.first()?;
+    let minor = key.get(1).copied().unwrap_or(0);
+    match engine {
+        Engine::Redis if major == 6 => Some(String::from("redis6.x")),
+        Engine::Redis if major >= 7 => Some(format!("redis{major}")),
+        Engine::Valkey if major >= 7 => Some(format!("valkey{major}")),
+        Engine::Memcached if major >= 1 => Some(format!("memcached{major}.{minor}")),
+        _ => None,
+    }
+}
+
+/// Families that AWS has or had. The nearest version can stand in for each.
+pub const AWS_FAMILIES: [&str; 12] = [
+    "memcached1.4",
+    "memcached1.5",
+    "memcached1.6",
+    "redis2.8",
+    "redis3.2",
+    "redis4.0",
+    "redis5.0",
+    "redis6.x",
+    "redis7",
+    "valkey7",
+    "valkey8",
+    "valkey9",
+];
+
+/// As [`family_of`], but also for versions that are too old to run here.
+#[must_use]
+pub fn family_told(engine: Engine, version: &str) -> Option<String> {
+    let old = || {
+        AWS_FAMILIES
+            .into_iter()
+            .find(|family| format!("{engine}{version}.").starts_with(&format!("{family}.")))
+    };
+    family_of(engine, version).or_else(|| old().map(str::to_owned))
+}
+
+/// A version of one of AWS's families, in full as AWS writes it.
+#[must_use]
+pub fn aws_version(engine: Engine, asked: &str) -> Option<String> {
+    let asked = if asked == "6.x" { "6.2" } else { asked };
+    let missing = VERSION_NUMBERS.checked_sub(version_key(asked).len())?;
+    let is_known = asked.split('.').all(|part| part.parse::<u8>().is_ok())
+        && AWS_FAMILIES.contains(&&*family_told(engine, asked)?);
+    is_known.then(|| format!("{asked}{}", ".0".repeat(missing)))
+}
+
+/// The version that users are told in place of one that stands for it, in full as AWS writes it: `7.1.0`.
+#[must_use]
+pub fn version_asked(engine: Engine, version: &str, asked: Option<&str>) -> Option<String> {
+    let asked = asked.filter(|asked| stands_for(engine, version, asked))?;
+    let missing = VERSION_NUMBERS.saturating_sub(version_key(asked).len());
+    Some(format!("{asked}{}", ".0".repeat(missing)))
+}
+
+/// Whether a version does what another one does that hosts need not have: an older one of its family, AWS's own 7.1 of
+/// Redis, or Valkey 7.2, which few distributions have.
+#[must_use]
+pub fn stands_for(engine: Engine, version: &str, asked: &str) -> bool {
+    let is_number = |part: &str| part.parse::<u32>().is_ok();
+    let is_full = asked.contains('.') && asked.split('.').all(is_number);
+    let of_aws = engine == Engine::Redis && version_key(asked).starts_with(&[7, 1]);
+    let is_first_valkey = engine == Engine::Valkey && version_key(asked).starts_with(&[7, 2]);
+    is_full
+        && !version.starts_with(&format!("{asked}."))
+        && (is_first_valkey || family_of(engine, asked) == family_of(engine, version))
+        && (of_aws || version_key(asked) < version_key(version))
+}
+
+/// Whether an engine's version reads the data that another one wrote, as a file or as its replica.
+#[must_use]
+pub fn reads_data_of(reader: (Engine, &str), writer: (Engine, &str)) -> bool {
+    // The last format that both engines have. Each has numbered its own since.
+    const SHARED: u32 = 11;
+    let format = |(engine, version): (Engine, &str)| match version_key(version) {
+        key if engine == Engine::Valkey && key >= vec![9] => 80,
+        key if engine == Engine::Redis && key >= vec![7, 4] => 12,
+        key if key >= vec![7, 2] => SHARED,
+        _ => 10,
+    };
+    format(writer) <= format(reader) && (reader.0 == writer.0 || format(writer) <= SHARED)
+}
+
+/// The engine that a family is of.
+#[must_use]
+pub fn engine_of_family(family: &str) -> Option<Engine> {
+    let engines = [Engine::Redis, Engine::Valkey, Engine::Memcached];
+    let of = |engine: &Engine| {
+        let rest = family.strip_prefix(engine.as_str());
+        rest.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+    };
+    engines.into_iter().find(of)
+}
+
+/// The default parameter group of a family.
+#[must_use]
+pub fn default_group(family: &str, cluster_mode: bool) -> String {
+    let suffix = if cluster_mode { ".cluster.on" } else { "" };
+    format!("default.{family}{suffix}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn families_have_the_names_of_aws() {
+        let cases = [
+            (Engine::Redis, "7.0.15", Some("redis7")),
+            (Engine::Redis, "6.2.7", Some("redis6.x")),
+            (Engine::Redis, "5.0.6", None),
+            (Engine::Valkey, "8.1.1", Some("valkey8")),
+            (Engine::Memcached, "1.6.18", Some("memcached1.6")),
+        ];
+        for (engine, version, family) in cases {
+            assert_eq!(family_of(engine, version).as_deref(), family, "{version}");
+            if let Some(family) = family {
+                assert_eq!(engine_of_family(family), Some(engine));
+            }
+        }
+        assert_eq!(engine_of_family("redis"), None);
+        assert!(version_key("7.0.15") > version_key("7.0.9"));
+    }
+
+    #[test]
+    fn data_goes_only_to_engines_that_read_its_format() {
+        let redis = |v| (Engine::Redis, v);
+        let valkey = |v| (Engine::Valkey, v);
+        for (writer, reader, reads) in [
+            (redis("7.0.15"), valkey("7.2.7"), true),
+            (redis("7.2.5"), valkey("9.0.0"), true),
+            (redis("7.4.0"), valkey("8.1.1"), false),
+            (redis("8.0.2"), valkey("9.0.0"), false),
+            (redis("8.0.2"), redis("7.0.15"), false),
+            (valkey("8.1.1"), redis("8.0.2"), true),
+            (valkey("9.0.0"), valkey("8.1.1"), false),
+        ] {
+            assert_eq!(
+                reads_data_of(reader, writer),
+                reads,
+                "{writer:?} {reader:?}"
+            );
+        }
+    }
+
+    /// Columns: engine, version of a host, asked for, told.
+    #[test]
+    fn a_version_stands_for_older_ones_of_its_family_and_for_that_of_aws() {
+        let cases = [
+            (Engine::Redis, "7.0.15", "7.1", Some("7.1.0")),
+            (Engine::Redis, "7.0.15", "7.1.0", Some("7.1.0")),
+            (Engine::Redis, "7.0.15", "7.0.7", Some("7.0.7")),
+            (Engine::Redis, "6.2.14", "6.0", Some("6.0.0")),
+            (Engine::Memcached, "1.6.18", "1.6.17", Some("1.6.17")),
+            (Engine::Valkey, "8.1.1", "7.2", Some("7.2.0")),
+            (Engine::Valkey, "9.0.0", "8.1", None),
+            (Engine::Redis, "7.0.15", "7.0", None),
+            (Engine::Redis, "7.0.15", "7", None),
+            (Engine::Redis, "7.0.15", "7.0.15", None),
+            (Engine::Redis, "7.0.15", "7.2", None),
+            (Engine::Redis, "7.0.15", "6.2", None),
+            (Engine::Memcached, "1.6.18", "1.6.22", None),
+            (Engine::Memcached, "1.6.18", "1.5.16", None),
+            (Engine::Memcached, "1.6.18", "1.6.x", None),
+        ];
+        for (engine, version, asked, told) in cases {
+            let said = version_asked(engine, version, Some(asked));
+            assert_eq!(said.as_deref(), told, "{asked} of {engine} {version}");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! The rights that each operation needs.
+//!
+//! An experiment acts as an administrator, not as its role. So whoever writes or starts a template must hold the rights to its faults.
+
+use quorate_wire::access::Lookup;
+use quorate_wire::frame::Refusal;
+use quorate_wire::model::Operations;
+
+use quorate_wire::access::{Need, pass_role};
+
+use crate::api::model::Op;
+use crate::api::request::Request;
+use crate::experiment::Experiment;
+use crate::offerings::{Deed, offer};
+use crate::targets::{Apis, reachable};
+use crate::template::Target;
+use crate::template::{Plan, Template};
+
+const TEMPLATE: &str = "experiment-template";
+
+pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
+    let operation = request.operation;
+    let name = request.name();
+    let action = format!("fis:{}", operation.name());
+    let (kind, id) = match operation {
+        Op::CreateExperimentTemplate | Op::ListExperimentTemplates => (TEMPLATE, "*"),
+        Op::GetExperimentTemplate | Op::UpdateExperimentTemplate | Op::DeleteExperimentTemplate => {
+            (TEMPLATE, name)
+        }
+        Op::StartExperiment => (
+            TEMPLATE,
+            request.input.experiment_template_id.text().unwrap_or("*"),
+        ),
+        Op::GetExperiment | Op::StopExperiment | Op::ListExperimentResolvedTargets => {
+            ("experiment", name)
+        }
+        Op::GetAction => ("action", name),
+        Op::ListTagsForResource | Op::TagResource | Op::UntagResource => name
+            .rsplit(':')
+            .next()
+            .and_then(|end| end.split_once('/'))
+            .unwrap_or_default(),
+        Op::ListExperiments
+        | Op::ListActions
+        | Op::GetTargetResourceType
+        | Op::ListTargetResourceTypes => {
+            return Ok(vec![Need::new(action, "*")]);
+        }
+    };
+    // The ids of templates and of experiments begin differently.
+    let catalog = &request.region.catalog;
+    let (plan, tags) = catalog
+        .read::<Template>(id)
+        .await?
+        .map(|it| (it.record.plan, it.record.tags))
+        .unzip();
+    let tags = tags.or(catalog
+        .view()
+        .read::<Experiment>(id)?
+        .map(|it| it.record.tags));
+    let own = Need::new(&action, request.arn(kind, id)).resource_tags(tags.unwrap_or_default());
+    let tags = request.tag_change()?;
+    let (mut needs, plan) = match operation {
+        Op::CreateExperimentTemplate => (tags.needs(own), Some(request.plan(None)?)),
+        Op::UpdateExperimentTemplate => (
+            vec![own],
+            plan.map(|plan| request.plan(Some(&plan))).transpose()?,
+        ),
+        Op::StartExperiment => {
+            let experiment = Need::new(&action, request.arn("experiment", "*"));
+            (
+                [vec![own.request_tags(&tags.added)], tags.needs(experiment)].concat(),
+                plan,
+            )
+        }
+        _ => (tags.needs(own), None),
+    };
+    if let Some(plan) = plan {
+        if operation != Op::StartExperiment {
+            plan.check()?;
+            needs.push(pass_role(&plan.role_arn, "fis"));
+            needs.extend(plan.actions.values().map(|it| {
+                Need::new(&action, request.arn("action", &it.action_id)).request_tags(&tags.added)
+            }));
+        }
+        needs.extend(faults(request, &plan).await?);
+    }
+    Ok(needs)
+}
+
+async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal> {
+    let mut needs = Vec::new();
+    for action in plan.actions.values() {
+        let (right, kind) = match offer(&action.action_id).map(|offer| offer.deed) {
+            Some(Deed::PauseReplication) => ("dynamodb:InjectError", "table/"),
+            Some(Deed::InterruptPower) => {
+                ("elasticache:InterruptClusterAzPower", "replicationgroup:")
+            }
+            Some(Deed::Failover) => ("rds:FailoverDBCluster", "cluster:"),
+            Some(Deed::Reboot) => ("rds:RebootDBInstance", "db:"),
+            Some(Deed::AssertAlarms) => {
+                let names = action
+                    .list("alarmArns")
+                    .into_iter()
+                    .filter_map(quorate_cloudwatch::alarm_name);
+                let arns = names.map(|name| {
+                    request
+                        .region
+                        .arn("cloudwatch", request.account, &format!("alarm:{name}"))
+                });
+                needs.extend(arns.map(|arn| {
+                    Need::new("cloudwatch:DescribeAlarms", arn).looked_up(Lookup::Resource)
+                }));
+                continue;
+            }
+            Some(Deed::Wait) | None => continue,
+        };
+        for target in action
+            .targets
+            .values()
+            .filter_map(|name| plan.targets.get(name))
+        {
+            needs.extend(on_target(request, target, right, kind).await?);
+        }
+    }
+    Ok(needs)
+}
+
+/// An experiment resolves its targets as it starts, so the resources that match now are those that it can hit.
+async fn on_target(
+    request: &Request<'_>,
+    target: &Target,
+    action: &str,
+    kind: &str,
+) -> Result<Vec<Need>, Refusal> {
+    let Request {
+        region, account, ..
+    } = *request;
+    let (service, _) = action.split_once(':').unwrap_or_default();
+    let mut arns = target.resource_arns.clone();
+    if arns.is_empty() {
+        arns = reachable(
+            &Apis {
+                region,
+                account,
+                experiment: "authorization",
+            },
+            target,
+        )
+        .await?;
+    }
+    if arns.is_empty() {
+        let any = region.arn(service, account, &format!("{kind}*"));
+        return Ok(vec![
+            Need::new(action, any).resource_tags(&target.resource_tags),
+        ]);
+    }
+    if service != "dynamodb" {
+        arns.iter_mut().for_each(|arn| arn.make_ascii_lowercase());
+    }
+    Ok(arns
+        .into_iter()
+        .map(|arn| Need::new(action, arn).looked_up(Lookup::Resource))
+        .collect())
+}

@@ -1,0 +1,231 @@
+//! The seal of one member's folder.
+//!
+//! Invariant: a driver reads its folder only after [`FolderSeal::unlock`]. A locked folder looks as if it had no data.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use hmac::{Hmac, Mac};
+use sha2::Sha512;
+
+use quorate_base::NodeId;
+use quorate_control::{Catalog, CatalogError, Lease, RegionSecret, Txn};
+use quorate_engines::fscrypt::{
+    FolderEncryption, FolderKey, encrypt_folder, encryption_of, forget_key,
+};
+use quorate_engines::{EngineError, make_open_dir};
+
+/// The subjects of nodes' warnings about folders begin so. A file of this name says that the event was written.
+pub const UNENCRYPTED: &str = "unsealed";
+/// The way to a file system that encrypts.
+pub const REMEDY: &str = "Keep the data folder on ext4 or F2FS with encryption turned on, as by `tune2fs -O encrypt DEVICE`.";
+/// The purpose of the secret that all folders' keys are derived from.
+const SECRET: &str = "folders";
+
+/// Why a folder was not sealed or opened.
+#[derive(Debug, thiserror::Error)]
+pub enum EncryptionError {
+    /// The key is not to be had.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+    /// The file system.
+    #[error(transparent)]
+    Folder(#[from] EngineError),
+}
+
+/// The seal of one folder, which need not exist.
+pub struct EncryptedFolder {
+    catalog: Catalog,
+    lease: Lease,
+    folder: PathBuf,
+    /// Tells the folder from all others of the region, wherever the data folder lies. Its key depends on this.
+    name: String,
+    key: Option<FolderKey>,
+    is_unlocked: bool,
+    is_reported: bool,
+}
+
+impl EncryptedFolder {
+    /// The seal of the folder `NODE/KIND/NAME`. Touches nothing.
+    #[must_use]
+    pub fn new(catalog: &Catalog, lease: &Lease, node: &NodeId, folder: &Path) -> EncryptedFolder {
+        let part = |up| {
+            folder
+                .iter()
+                .nth_back(up)
+                .unwrap_or_default()
+                .to_string_lossy()
+        };
+        EncryptedFolder {
+            catalog: catalog.clone(),
+            lease: lease.clone(),
+            folder: folder.to_path_buf(),
+            name: format!("{node}/{}/{}", part(1), part(0)),
+            key: None,
+            is_unlocked: false,
+            is_reported: false,
+        }
+    }
+
+    /// Opens the folder if an earlier run has sealed it. True if this call did so.
+    ///
+    /// # Errors
+    /// Also if the catalog's key is not the folder's.
+    pub async fn unlock(&mut self) -> Result<bool, EncryptionError> {
+        let is_locked =
+            !self.is_unlocked && self.encryption()? == Some(FolderEncryption::Encrypted);
+        if is_locked {
+            self.fetch_key().await?;
+            self.make()?;
+        }
+        self.is_unlocked = true;
+        Ok(is_locked)
+    }
+
+    /// Gets the key, so that [`FolderSeal::make`] seals from here on.
+    ///
+    /// # Errors
+    /// As the catalog.
+    pub async fn fetch_key(&mut self) -> Result<(), CatalogError> {
+        if self.key.is_none() {
+            let fresh = hex::encode(rand::random::<[u8; 32]>());
+            self.key = Some(derive(
+                &RegionSecret::agree(&self.catalog, SECRET, fresh).await?,
+                &self.name,
+            ));
+        }
+        Ok(())
+    }
+
+    /// Makes an encrypted resource's folder, sealed if the host can. Call it before anything is written there.
+    ///
+    /// # Errors
+    /// [`EngineError::Io`].
+    pub fn make(&self) -> Result<(), EngineError> {
+        let Some(key) = &self.key else { return Ok(()) };
+        let encrypted =
+            make_open_dir(&self.folder).and_then(|()| encrypt_folder(&self.folder, key));
+        encrypted.map(drop).map_err(self.failed())
+    }
+
+    /// For each look at an encrypted resource: gets the key, and reports a folder that is not sealed. `event` turns a
+    /// sentence into the resource's event.
+    ///
+    /// # Errors
+    /// As the catalog and the file system.
+    pub async fn keep(
+        &mut self,
+        resource: &str,
+        event: impl FnOnce(&str) -> Txn,
+    ) -> Result<(), EncryptionError> {
+        self.fetch_key().await?;
+        let why = match self.encryption()? {
+            None | Some(FolderEncryption::Encrypted) => {
+                self.withdraw();
+                return Ok(());
+            }
+            Some(_) if self.is_reported => return Ok(()),
+            Some(FolderEncryption::Unsupported) => format!(
+                "the node's file system does not encrypt. {REMEDY} Then restore a snapshot."
+            ),
+            Some(FolderEncryption::Plain) => String::from(
+                "they were written before the node could encrypt them. Restore a snapshot to get an encrypted copy.",
+            ),
+        };
+        let sentence = format!("The local files of {resource} are not encrypted: {why}");
+        let note = self.folder.join(UNENCRYPTED);
+        if !note.exists() {
+            self.catalog.commit(event(&sentence)).await?;
+            // A full disk must not keep the member from its work.
+            if let Err(error) = std::fs::File::create_new(note) {
+                tracing::warn!(%error, resource, "an event will be repeated after the next start");
+            }
+        }
+        self.lease.warn(&self.subject(), Some(sentence));
+        self.is_reported = true;
+        Ok(())
+    }
+
+    fn withdraw(&mut self) {
+        if std::mem::take(&mut self.is_reported) {
+            self.lease.warn(&self.subject(), None);
+        }
+    }
+
+    fn subject(&self) -> String {
+        format!("{UNENCRYPTED} {}", self.name)
+    }
+
+    /// None while there is no folder.
+    fn encryption(&self) -> Result<Option<FolderEncryption>, EngineError> {
+        match encryption_of(&self.folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            found => found.map(Some).map_err(self.failed()),
+        }
+    }
+
+    fn failed(&self) -> impl FnOnce(io::Error) -> EngineError {
+        EngineError::io(format!("encrypt or decrypt {}", self.folder.display()))
+    }
+}
+
+impl Drop for EncryptedFolder {
+    fn drop(&mut self) {
+        self.withdraw();
+        if let (Some(key), Some(above), false) =
+            (&self.key, self.folder.parent(), self.folder.exists())
+            && let Err(error) = forget_key(above, key)
+        {
+            tracing::warn!(%error, folder = self.name, "the key of a removed folder stays in the kernel");
+        }
+    }
+}
+
+fn derive(secret: &str, name: &str) -> FolderKey {
+    let mac =
+        Hmac::<Sha512>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
+    mac.chain_update(name).finalize().into_bytes().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+
+    /// Stored folders depend on it. The figures are those of test case 2 in RFC 4231.
+    #[test]
+    fn a_key_is_the_hmac_of_the_name() {
+        let key = super::derive("Jefe", "what do ya want for nothing?");
+        assert_eq!(hex::encode(&key[..8]), "164b7a7bfcf819e2");
+    }
+
+    /// A catalog in memory never waits.
+    fn at_once<T>(work: impl Future<Output = Result<T, CatalogError>>) {
+        let polled = pin!(work).poll(&mut Context::from_waker(Waker::noop()));
+        assert!(matches!(polled, Poll::Ready(Ok(_))));
+    }
+
+    #[test]
+    fn a_released_folder_gets_its_key_wherever_the_data_folder_lies() {
+        let catalog = Catalog::in_memory();
+        at_once(RegionSecret::agree(
+            &catalog,
+            "folders",
+            "fake-secret".into(),
+        ));
+        let lease = Lease::new(Default::default());
+        let node = "us-east-1a-1".parse().unwrap();
+        for folder in ["data/instances/db-FAKE", "moved/here/instances/db-FAKE"] {
+            let mut encrypt = EncryptedFolder::new(&catalog, &lease, &node, Path::new(folder));
+            at_once(encrypt.fetch_key());
+            // HMAC-SHA-512 of `us-east-1a-1/instances/db-FAKE`.
+            assert_eq!(
+                hex::encode(encrypt.key.take().unwrap()),
+                "77179718185673367c05b8a90afaa0ec97016c6b3187302cddb819a6aa6b2b06\
+                 dcb70ddd711a43b1465bf9b5c05ef7751d39ef865ae3f12277b4afce148f247b"
+            );
+        }
+    }
+}

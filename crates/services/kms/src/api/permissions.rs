@@ -1,0 +1,149 @@
+//! The rights that each operation needs.
+
+use quorate_wire::access::Need;
+use quorate_wire::access::keys;
+use quorate_wire::frame::Refusal;
+use quorate_wire::model::Operations;
+
+use super::encryption::Cipher;
+use super::request::Request;
+use crate::api::model::Op;
+use crate::needs::{on_key, with_context, with_spec};
+
+impl Request<'_> {
+    pub(super) fn needs(&self) -> Result<Vec<Need>, Refusal> {
+        let operation = self.operation.name();
+        let input = self.input;
+        let action = format!("kms:{operation}");
+        let own = || self.need(operation, input.key_id.text());
+        Ok(vec![match self.operation {
+            Op::CreateKey => {
+                return Ok(self
+                    .tag_change()?
+                    .needs(self.with_bypass(with_spec(Need::new(action, "*")))));
+            }
+            Op::CreateAlias | Op::UpdateAlias | Op::DeleteAlias => return self.alias_needs(action),
+            Op::ReEncrypt => {
+                return Ok(vec![
+                    self.opening_need("ReEncryptFrom", input.source())?,
+                    self.encryption_need("ReEncryptTo", input.destination())?,
+                ]);
+            }
+            Op::Decrypt => self.opening_need(operation, input.cipher())?,
+            Op::Encrypt | Op::GenerateDataKey | Op::GenerateDataKeyWithoutPlaintext => {
+                self.encryption_need(operation, input.cipher())?
+            }
+            Op::ListKeys | Op::ListAliases | Op::GenerateRandom => Need::new(action, "*"),
+            Op::TagResource | Op::UntagResource => return Ok(self.tag_change()?.needs(own()?)),
+            Op::PutKeyPolicy => self.with_bypass(own()?),
+            Op::ScheduleKeyDeletion => own()?.key(
+                keys::kms::ScheduleKeyDeletionPendingWindowInDays,
+                input.pending_window_in_days.cloned().or(Some(30)),
+            ),
+            Op::EnableKeyRotation => own()?.key(
+                keys::kms::RotationPeriodInDays,
+                input.rotation_period_in_days.cloned().or(Some(365)),
+            ),
+            Op::CreateGrant => self.with_grant(own()?)?,
+            Op::RetireGrant => match self.named_grant() {
+                Ok((key, id)) => on_key(self.view(), operation, &key)?.under(Some(
+                    key.record.access.grants[id].retirement(self.call.account.as_str()),
+                )),
+                // The call itself gives this error.
+                Err(_) => own()?,
+            },
+            Op::DescribeKey
+            | Op::UpdateKeyDescription
+            | Op::EnableKey
+            | Op::DisableKey
+            | Op::CancelKeyDeletion
+            | Op::DisableKeyRotation
+            | Op::GetKeyRotationStatus
+            | Op::RotateKeyOnDemand
+            | Op::ListKeyRotations
+            | Op::GetKeyPolicy
+            | Op::ListKeyPolicies
+            | Op::ListResourceTags
+            | Op::ListGrants
+            | Op::RevokeGrant => own()?,
+        }])
+    }
+
+    /// A key that does not exist is judged by its name, so that a caller without rights is refused either way.
+    fn need(&self, operation: &str, name: Option<&str>) -> Result<Need, Refusal> {
+        let name = name.unwrap_or("*");
+        match self.any_key(name) {
+            Ok(key) => Ok(on_key(self.view(), operation, &key)?.key(
+                keys::kms::RequestAlias,
+                name.find("alias/").map(|at| &name[at..]),
+            )),
+            Err(Refusal::NotFound(_)) => {
+                Ok(Need::new(format!("kms:{operation}"), self.arn_of(name)))
+            }
+            Err(other) => Err(other),
+        }
+    }
+
+    fn encryption_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+        self.with_context(self.need(operation, cipher.key.text())?, cipher)
+    }
+
+    /// The ciphertext names its key. The request's own name for it counts only if it is that key's.
+    fn opening_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+        let actual = self.need(operation, self.ciphertexts_key().ok().as_deref())?;
+        let named = self.encryption_need(operation, cipher)?;
+        if named.resource == actual.resource {
+            return Ok(named);
+        }
+        self.with_context(actual, cipher)
+    }
+
+    fn with_context(&self, need: Need, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+        let context = cipher.context()?;
+        Ok(with_context(
+            need,
+            context
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.as_str())),
+        ))
+    }
+
+    fn with_bypass(&self, need: Need) -> Need {
+        need.key(
+            keys::kms::BypassPolicyLockoutSafetyCheck,
+            self.input.bypass_policy_lockout_safety_check.get(),
+        )
+    }
+
+    fn with_grant(&self, need: Need) -> Result<Need, Refusal> {
+        let constraints = self.constraints()?;
+        let pairs = constraints
+            .values()
+            .flatten()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        Ok(with_context(need, pairs)
+            .key(keys::kms::GrantConstraintType, constraints.keys())
+            .key(keys::kms::GrantOperations, self.input.operations.items())
+            .key(
+                keys::kms::GranteePrincipal,
+                self.input.grantee_principal.text(),
+            )
+            .key(
+                keys::kms::RetiringPrincipal,
+                self.input.retiring_principal.text(),
+            ))
+    }
+
+    /// On the alias, on the key that it leaves, and on the key that it goes to.
+    fn alias_needs(&self, action: String) -> Result<Vec<Need>, Refusal> {
+        let alias = self.input.alias_name.text();
+        let mut needs = vec![Need::new(action, self.arn(alias.unwrap_or("alias/*")))];
+        if self.operation != Op::CreateAlias {
+            needs.push(self.need(self.operation.name(), alias)?);
+        }
+        if self.operation != Op::DeleteAlias {
+            needs.push(self.need(self.operation.name(), self.input.target_key_id.text())?);
+        }
+        Ok(needs)
+    }
+}

@@ -1,0 +1,268 @@
+//! A snapshot of the catalog's records about a member's instance, and changes to the instance's record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_control::{Catalog, CatalogError, Endpoint, Leaving, Stored, Txn, View, key_of, retry};
+
+use crate::agent::driver::StepError;
+use crate::agent::facts::lineage;
+use crate::agent::host::AgentHost;
+use crate::clusters::model::{Cluster, ClusterParameterGroup};
+use crate::clusters::multi_az::change_endpoints;
+use crate::clusters::records::{member_endpoint_id, protocol_of};
+use crate::decide::member::UpstreamFacts;
+use crate::decide::upgrade::can_follow;
+use crate::events::instance_event;
+use crate::model::{EventCategory, Follower, Instance, OptionGroup, ParameterGroup, Role};
+use crate::offerings::AUDIT_OPTION;
+use crate::parameters::WantedParameters;
+use crate::proxies::Interruption;
+
+/// A snapshot of the catalog's records about a member's instance.
+pub(crate) struct Assignment {
+    stored: Stored<Instance>,
+    pub(crate) group: Option<ParameterGroup>,
+    /// The settings of the audit plugin, where the instance's option group has it.
+    pub(crate) audit: Option<BTreeMap<String, String>>,
+    pub(crate) source: Option<Instance>,
+    /// Resource ids of the instances that follow this one.
+    pub(crate) replicas: Vec<String>,
+    /// Whether the primary's node is to leave the region.
+    primary_leaves: bool,
+}
+
+impl Assignment {
+    /// Reads the local view; none when no instance has this resource id.
+    pub(crate) fn at(
+        catalog: &Catalog,
+        resource_id: &str,
+    ) -> Result<Option<Assignment>, CatalogError> {
+        let view = catalog.view();
+        let Some(stored) = view
+            .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
+            .pop()
+        else {
+            return Ok(None);
+        };
+        let followers = view
+            .list::<Follower>()?
+            .into_iter()
+            .map(|stored| stored.record);
+        let abroad = followers.filter(|follower| follower.source == resource_id);
+        let clusters = view.select(|it: &Cluster| it.followed() == Some(resource_id))?;
+        let replicas = view
+            .lookup(&stored.id, |it: &Instance| {
+                it.source.as_ref() == Some(&stored.id)
+            })?
+            .into_iter()
+            .map(|replica| replica.record.resource_id)
+            .chain(abroad.filter_map(|follower| follower.replica))
+            .chain(clusters.into_iter().map(|it| it.record.resource_id))
+            .collect();
+        let source = match &stored.record.source {
+            Some(id) => view.read(id)?.map(|source| source.record),
+            None => None,
+        };
+        let group = group_of(view, &stored.record)?;
+        let options = match &stored.record.settings.option_group {
+            Some(name) => view.read::<OptionGroup>(name)?,
+            None => None,
+        };
+        let primary = stored.record.topology.primary.as_ref();
+        let leaving = Leaving::nodes(view)?;
+        let primary_leaves = primary.is_some_and(|primary| leaving.contains(primary));
+        Ok(Some(Assignment {
+            stored,
+            group,
+            audit: options.and_then(|mut group| group.record.options.remove(AUDIT_OPTION)),
+            source,
+            replicas,
+            primary_leaves,
+        }))
+    }
+
+    /// The keys whose changes a member acts on at once. Its poll finds all others.
+    pub(crate) fn inputs(&self) -> Vec<String> {
+        let instance = self.instance();
+        let mut keys = vec![
+            key_of::<Instance>(self.id()),
+            key_of::<ParameterGroup>(&instance.settings.parameter_group),
+            key_of::<Follower>(""),
+        ];
+        keys.extend(instance.order.is_some().then(Interruption::inputs));
+        keys.extend(instance.source.as_deref().map(key_of::<Instance>));
+        keys
+    }
+
+    pub(crate) fn id(&self) -> &str {
+        &self.stored.id
+    }
+
+    pub(crate) fn instance(&self) -> &Instance {
+        &self.stored.record
+    }
+
+    /// Whether the primary should wait for a standby: always with Multi-AZ, else while it hands over to another node.
+    pub(crate) fn wants_standby(&self) -> bool {
+        self.instance().settings.multi_az || self.primary_leaves
+    }
+
+    pub(crate) fn wanted(&self) -> Result<WantedParameters, StepError> {
+        WantedParameters::of(self.instance(), self.group.as_ref())
+            .map_err(|e| StepError::Configuration(e.to_string()))
+    }
+
+    /// As `wanted`, as if the group did not set these parameters.
+    pub(crate) fn wanted_without(
+        &self,
+        names: &BTreeSet<String>,
+    ) -> Result<WantedParameters, StepError> {
+        let mut group = self.group.clone();
+        if let Some(group) = &mut group {
+            group.settings.retain(|name, _| !names.contains(name));
+        }
+        WantedParameters::of(self.instance(), group.as_ref())
+            .map_err(|e| StepError::Configuration(e.to_string()))
+    }
+
+    /// Tells an event of the instance.
+    pub(crate) async fn tell(
+        &self,
+        host: &AgentHost,
+        message: &str,
+        category: EventCategory,
+    ) -> Result<(), StepError> {
+        let now = quorate_base::UnixMillis::now();
+        let (id, event) = instance_event(now, &host.config.owner, self.id(), message, category);
+        let txn = Txn::new().put(&id, &event);
+        Ok(host.catalog.commit(txn).await.map(|_| ())?)
+    }
+
+    /// The primary that this member should follow, when it can be followed.
+    pub(crate) fn upstream(&self, role: Role) -> Option<UpstreamFacts> {
+        let followed = match role {
+            Role::Standby => self.instance(),
+            Role::Primary => {
+                let source = self.source.as_ref()?;
+                Some(source).filter(|source| can_follow(self.instance(), source))?
+            }
+        };
+        upstream_of(followed)
+    }
+
+    /// Changes the instance's record, the endpoint with it where the target follows from the record, and tells an
+    /// event when something changed. Reads anew and tries again when another writer came first.
+    pub(crate) async fn change(
+        &self,
+        host: &AgentHost,
+        told: Option<(&str, EventCategory)>,
+        change: impl Fn(&mut Instance),
+    ) -> Result<(), StepError> {
+        self.write(host, told, false, change).await
+    }
+
+    /// Writes the record as it is: every conditional write that was decided earlier, by an earlier life of this node
+    /// too, fails from here on.
+    pub(crate) async fn claim(&self, host: &AgentHost) -> Result<(), StepError> {
+        self.write(host, None, true, |_| {}).await
+    }
+
+    /// As `change`; where `insist` says so, record and event are written even when nothing changed.
+    pub(crate) async fn write(
+        &self,
+        host: &AgentHost,
+        told: Option<(&str, EventCategory)>,
+        insist: bool,
+        change: impl Fn(&mut Instance),
+    ) -> Result<(), StepError> {
+        let written = retry(|| async {
+            let read = host.catalog.read::<Instance>(self.id()).await?;
+            let same = |r: &Stored<Instance>| r.record.resource_id == self.instance().resource_id;
+            let Some(read) = read.filter(same) else {
+                return Ok(());
+            };
+            let mut record = read.record.clone();
+            change(&mut record);
+            let same = record == read.record;
+            if same && !insist {
+                return Ok(());
+            }
+            let mut txn = Txn::new().replace(&read, &record);
+            if let Some(endpoint) = endpoint_of(host, self.id(), &record)? {
+                txn = txn.put(&member_endpoint_id(self.id()), &endpoint);
+            }
+            let before = (self.id(), &read.record);
+            let after = (self.id(), &record);
+            txn = change_endpoints(txn, Some(before), Some(after));
+            if let Some((message, category)) = told {
+                let now = quorate_base::UnixMillis::now();
+                let (id, event) =
+                    instance_event(now, &host.config.owner, self.id(), message, category);
+                txn = txn.put(&id, &event);
+            }
+            host.catalog.commit(txn).await.map(|_| ())
+        });
+        Ok(written.await?)
+    }
+}
+
+/// The parameter group of an instance, or of a Multi-AZ DB cluster; none where it is a default one.
+fn group_of(view: &View, instance: &Instance) -> Result<Option<ParameterGroup>, CatalogError> {
+    let name = &instance.settings.parameter_group;
+    if instance.cluster.is_some() {
+        let group = view.read::<ClusterParameterGroup>(name)?;
+        return Ok(group.map(|group| group.record.0));
+    }
+    Ok(view.read::<ParameterGroup>(name)?.map(|group| group.record))
+}
+
+/// The primary of an instance, when it can be followed.
+pub(super) fn upstream_of(followed: &Instance) -> Option<UpstreamFacts> {
+    let topology = &followed.topology;
+    let address = topology
+        .primary_member()?
+        .address
+        .filter(|_| topology.is_followable())?;
+    Some(UpstreamFacts {
+        address,
+        lineage: lineage(followed),
+    })
+}
+
+/// Whether the engine itself keeps cancel requests from ending a commit's wait for the standby.
+fn guards_commits(host: &AgentHost, resource_id: &str) -> bool {
+    host.server_of(resource_id)
+        .is_some_and(|server| server.guards_commits())
+}
+
+/// The endpoint that a record asks for, when it is not the one that the catalog has.
+fn endpoint_of(
+    host: &AgentHost,
+    id: &str,
+    record: &Instance,
+) -> Result<Option<Endpoint>, CatalogError> {
+    let Some(present) = host
+        .catalog
+        .view()
+        .read::<Endpoint>(&member_endpoint_id(id))?
+    else {
+        return Ok(None);
+    };
+    let topology = &record.topology;
+
+    let ours = topology.primary.as_ref() == Some(&host.config.node);
+    let wanted = Endpoint {
+        targets: record.target().into_iter().collect(),
+        epoch: topology.epoch,
+        protocol: protocol_of(&record.settings.engine_version),
+        draining: Vec::new(),
+        direct: if ours {
+            !record.program().traits().has_cancel_requests
+                || guards_commits(host, &record.resource_id)
+        } else {
+            present.record.direct
+        },
+        ..present.record.clone()
+    };
+    Ok((wanted != present.record).then_some(wanted))
+}

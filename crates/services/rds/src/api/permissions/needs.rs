@@ -1,0 +1,437 @@
+//! From a request and its rule to its needs.
+
+use quorate_base::Arn;
+use quorate_kms::Via;
+use quorate_wire::access::{Demand, Lookup, Need, keys};
+use quorate_wire::access::{Depth, pass_role, with_tagging};
+use quorate_wire::frame::TagMap;
+use quorate_wire::model::Operations;
+use quorate_wire::query_rules::{mentions, with_request_tags};
+
+use super::facts::Facts;
+use super::resource::{Backups, Resource, VIA, kind_and_id, with_tags};
+use super::rules::{self, Kind, Use};
+use crate::api::model::{Op, member as m};
+use crate::api::proxy::proxies::SECRETS_MAX;
+use crate::api::{Context, Result, invalid, tags};
+use crate::blue_green::{Pair, Side};
+use crate::global::GlobalCluster;
+use crate::model::{Following, Instance};
+use crate::proxies::Proxy;
+
+const RESOURCES_MAX: usize = 16;
+
+/// The needs of one request, while they are gathered.
+struct Gathered<'a> {
+    context: &'a Context<'a>,
+    action: Op,
+    depth: Depth,
+    /// RDS's own actions, and the roles that it is passed.
+    own: Vec<Need>,
+    /// The steps that it takes in other services.
+    steps: Vec<Need>,
+    /// Of the first instance, cluster or snapshot that exists.
+    facts: Option<Facts>,
+}
+
+pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Need>> {
+    let name = context.request.action;
+    let params = &context.params;
+    let Some(action) = Op::parse(name) else {
+        return Ok(Vec::new());
+    };
+    let mut foreign = rules::OF_INSTANCES
+        .iter()
+        .filter(|member| name.contains("Cluster") && !action.signature().has(member));
+    if let Some(member) = foreign.find(|member| params.raw(member).is_some()) {
+        return invalid(format!("{member} is not a parameter of {name}."));
+    }
+    let mut rule = [rules::resources(action), rules::settings(action)].concat();
+    if rule.is_empty() {
+        return Ok(vec![Need::new(format!("rds:{name}"), "*")]);
+    }
+    if action == Op::DeleteDBInstanceAutomatedBackup && params.text(m::DbiResourceId).is_none() {
+        rule = vec![(m::DBInstanceAutomatedBackupsArn, Use::Backups)];
+    }
+    let mentioned = mentions(rule, params, RESOURCES_MAX)?;
+    if depth == Depth::Keys
+        || name.contains("DBProx")
+        || mentioned
+            .iter()
+            .any(|(used, _)| matches!(used, Use::Source(_) | Use::Backups))
+    {
+        // This read brings the view up to date, so the handler finds no resource that is missing here.
+        context.read::<Instance>("").await?;
+    }
+    let mut gathered = Gathered {
+        context,
+        action,
+        depth,
+        own: Vec::new(),
+        steps: Vec::new(),
+        facts: None,
+    };
+    for (used, name) in mentioned {
+        match used {
+            Use::Global => gathered.add_global(name).await?,
+            Use::GlobalMember => gathered.add_member(name).await?,
+            Use::Plain(_)
+                if action.signature().has(m::ResourceName)
+                    && name.starts_with(&GlobalCluster::arn(context.account, "")) =>
+            {
+                gathered.add_global(name).await?
+            }
+            Use::Plain(kind) => gathered.add(action, kind, name, Lookup::Resource).await?,
+            Use::Source(kind) => gathered.add(action, kind, name, Lookup::Data).await?,
+            Use::Creates(kind, other) => gathered.add(other, kind, name, Lookup::Resource).await?,
+            Use::Backups => gathered.add_backups(name)?,
+            Use::Role => gathered.own.push(pass_role(name, "rds")),
+        }
+    }
+    gathered.add_deny_only().await?;
+    gathered.add_proxy_parts().await?;
+    gathered.add_sides().await?;
+    gathered.add_keys_and_secret()?;
+    gathered.finish()
+}
+
+fn on(action: Op, arn: &Arn) -> Need {
+    Need::new(format!("rds:{}", action.name()), arn.to_string())
+}
+
+impl Gathered<'_> {
+    fn here(&self, resource: String) -> Arn {
+        Arn {
+            service: "rds".into(),
+            region: self.context.region.name.clone(),
+            account: self.context.account.clone(),
+            resource,
+        }
+    }
+
+    /// The one ARN of a resource, however the request spells it.
+    fn locate(&self, mut kind: Kind, name: &str) -> Result<Arn> {
+        let id = name.to_ascii_lowercase();
+        if let Ok(arn) = id.parse::<Arn>() {
+            return Ok(Arn {
+                region: arn.region,
+                ..self.here(arn.resource)
+            });
+        }
+        // The ARNs of proxies have generated ids. One that does not exist yet has `*`, as at AWS.
+        let proxies = self.context.catalog().view().table::<Proxy>()?;
+        let id = match kind {
+            Kind::Proxy => proxies.get(&id).map(|it| &it.record.resource_id),
+            Kind::TargetGroup => proxies.get(&id).map(|it| &it.record.group.resource_id),
+            Kind::ProxyEndpoint => proxies
+                .iter()
+                .find_map(|it| it.record.endpoints.get(&id))
+                .filter(|_| id != Proxy::DEFAULT)
+                .map(|it| &it.resource_id),
+            Kind::Deployment if self.action == Op::CreateBlueGreenDeployment => None,
+            _ => Some(&id),
+        };
+        let id = id.map_or("*", String::as_str);
+        let find = |kind| Resource::find(self.context.catalog().view(), kind, id);
+        // A cluster can also begin with an instance's snapshot.
+        if (self.action, kind) == (Op::RestoreDBClusterFromSnapshot, Kind::ClusterSnapshot)
+            && find(kind)?.is_none()
+            && find(Kind::Snapshot)?.is_some()
+        {
+            kind = Kind::Snapshot;
+        }
+        Ok(self.here(format!("{}:{id}", kind.word())))
+    }
+
+    async fn add(&mut self, action: Op, kind: Kind, name: &str, lookup: Lookup) -> Result<()> {
+        let arn = self.locate(kind, name)?;
+        let view = self.context.catalog().view();
+        let need = on(action, &arn);
+        if arn.region != self.context.region.name {
+            self.own.push(match lookup {
+                Lookup::Data => need.in_resource_region().via("rds").looked_up(lookup),
+                // Replication must stop also when its source's region is lost, so the tags are those that it last sent.
+                Lookup::Resource => {
+                    let followed = view.find(|it: &Following| {
+                        it.region == arn.region && kind_and_id(&arn) == Some((Kind::Db, &it.name))
+                    })?;
+                    followed.iter().fold(need, |need, it| {
+                        with_tags(need, Kind::Db, &it.record.source.tags)
+                    })
+                }
+            });
+            return Ok(());
+        }
+        let (kind, id) = kind_and_id(&arn).unwrap_or((kind, ""));
+        let tags = match Resource::find(view, kind, id)? {
+            Some(resource) => {
+                if lookup == Lookup::Data {
+                    self.steps.extend(resource.key_needs(view)?);
+                }
+                self.facts.get_or_insert(resource.facts);
+                resource.tags
+            }
+            None if self.depth == Depth::Keys => {
+                tags::of_resource(self.context, kind.word(), id).await?
+            }
+            None => Vec::new(),
+        };
+        self.own.push(with_tags(need, kind, &tags));
+        Ok(())
+    }
+
+    /// The ARN that the request names needs an Allow. A Deny holds on both that of the backups and that of their source.
+    fn add_backups(&mut self, name: &str) -> Result<()> {
+        let view = self.context.catalog().view();
+        let Some(backups) = Backups::find(view, name)? else {
+            let arn = self.locate(Kind::AutoBackup, name)?;
+            self.own.push(on(self.action, &arn));
+            return Ok(());
+        };
+        let (kind, id) = backups.source;
+        let mut source = self.here(format!("{}:{id}", kind.word()));
+        source.region = backups.region.unwrap_or(source.region);
+        let mut arns = [source, self.here(backups.own)];
+        if backups.is_retained || name.starts_with("arn:") {
+            arns.reverse();
+        }
+        let [named, other] =
+            arns.map(|arn| with_tags(on(self.action, &arn), kind, &backups.resource.tags));
+        self.own.push(named);
+        if kind == Kind::Db || backups.is_retained || name.starts_with("arn:") {
+            self.own.push(other.demanding(Demand::NoDeny));
+        }
+        if matches!(
+            self.action,
+            Op::RestoreDBInstanceToPointInTime | Op::RestoreDBClusterToPointInTime
+        ) {
+            self.steps.extend(backups.resource.key_needs(view)?);
+        }
+        self.facts.get_or_insert(backups.resource.facts);
+        Ok(())
+    }
+
+    /// Members for which releases asked no permission. A Deny on their resources holds all the same.
+    async fn add_deny_only(&mut self) -> Result<()> {
+        let params = &self.context.params;
+        let first = self.own.len();
+        if self.action == Op::DescribeDBInstanceAutomatedBackups {
+            for name in [m::DbiResourceId, m::DBInstanceAutomatedBackupsArn]
+                .into_iter()
+                .filter_map(|member| params.text(member))
+            {
+                self.add_backups(name)?;
+            }
+        } else if self.action == Op::DescribeDBClusterEndpoints
+            && let Some(name) = params.text(m::DBClusterEndpointIdentifier)
+        {
+            self.add(self.action, Kind::Endpoint, name, Lookup::Resource)
+                .await?;
+        } else if self.action == Op::CopyDBSnapshot
+            && let Some(name) = params.text(m::OptionGroupName)
+        {
+            self.add(self.action, Kind::Options, name, Lookup::Resource)
+                .await?;
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// A proxy logs in with its secrets, so the caller must be allowed to read them. A Deny on it or on its target holds for its group.
+    async fn add_proxy_parts(&mut self) -> Result<()> {
+        let params = &self.context.params;
+        let first = self.own.len();
+        if self.action.signature().has(m::Auth) {
+            let entries = params
+                .structures(m::Auth, "member")
+                .into_iter()
+                .take(SECRETS_MAX);
+            let secrets = entries.filter_map(|entry| entry.text("SecretArn"));
+            self.steps.extend(secrets.map(|arn| {
+                Need::new("secretsmanager:GetSecretValue", arn).looked_up(Lookup::Data)
+            }));
+        } else if self.action.signature().has(m::TargetGroupName) {
+            let target = |member| params.list(member, "member").first().copied();
+            for (kind, name) in [
+                (Kind::Proxy, params.text(m::DBProxyName)),
+                (Kind::Db, target(m::DBInstanceIdentifiers)),
+                (Kind::Cluster, target(m::DBClusterIdentifiers)),
+            ] {
+                if let Some(name) = name {
+                    self.add(self.action, kind, name, Lookup::Resource).await?;
+                }
+            }
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// A new secondary copies the primary, and a switchover demotes it.
+    async fn add_global(&mut self, name: &str) -> Result<()> {
+        let context = self.context;
+        let found = GlobalCluster::named(
+            context.catalog().current_view().await?,
+            &context.region.name,
+            name,
+        )?
+        .map(|it| it.record);
+        let name = found
+            .as_ref()
+            .map_or(name, |it| it.name.as_str())
+            .to_ascii_lowercase();
+        let tags = found
+            .iter()
+            .flat_map(|it| &it.tags)
+            .map(|tag| (&tag.key, &tag.value));
+        self.own.push(
+            Need::new(
+                format!("rds:{}", self.action.name()),
+                GlobalCluster::arn(context.account, &name),
+            )
+            .resource_tags(tags),
+        );
+        let Some(primary) = found.and_then(|it| it.member_arn(context.account, &it.home)) else {
+            return Ok(());
+        };
+        let first = self.own.len();
+        match self.action {
+            Op::CreateDBCluster => {
+                return self
+                    .add(self.action, Kind::Cluster, &primary, Lookup::Data)
+                    .await;
+            }
+            // The primary's region may be lost, so it is not asked for tags.
+            Op::FailoverGlobalCluster if context.params.flag(m::AllowDataLoss)? => {
+                self.add(self.action, Kind::Cluster, &primary, Lookup::Resource)
+                    .await?
+            }
+            Op::FailoverGlobalCluster | Op::SwitchoverGlobalCluster => {
+                self.add_member(&primary).await?
+            }
+            _ => {}
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// Its region is asked only if the caller's policies may read tags.
+    async fn add_member(&mut self, name: &str) -> Result<()> {
+        let arn = self.locate(Kind::Cluster, name)?;
+        if arn.region == self.context.region.name {
+            return self
+                .add(self.action, Kind::Cluster, name, Lookup::Resource)
+                .await;
+        }
+        let need = on(self.action, &arn).in_resource_region().via("rds");
+        self.own.push(if self.depth == Depth::Keys {
+            need.looked_up(Lookup::Resource)
+        } else {
+            need
+        });
+        Ok(())
+    }
+
+    /// A switchover renames both sides, and `DeleteTarget` deletes the green one. A Deny of these steps holds.
+    async fn add_sides(&mut self) -> Result<()> {
+        let context = self.context;
+        let (of_instance, of_cluster, changes_blue) = match self.action {
+            Op::SwitchoverBlueGreenDeployment => (Op::ModifyDBInstance, Op::ModifyDBCluster, true),
+            Op::DeleteBlueGreenDeployment if context.params.flag(m::DeleteTarget)? => {
+                (Op::DeleteDBInstance, Op::DeleteDBCluster, false)
+            }
+            _ => return Ok(()),
+        };
+        let id = context
+            .params
+            .text(m::BlueGreenDeploymentIdentifier)
+            .unwrap_or_default();
+        let Some(stored) = context.read(&id.to_ascii_lowercase()).await? else {
+            return Ok(());
+        };
+        let view = context.catalog().view();
+        let pair = Pair::read(view, stored)?;
+        let first = self.own.len();
+        for side in [pair.blue.filter(|_| changes_blue), pair.green]
+            .into_iter()
+            .flatten()
+        {
+            let (action, kind) = match side {
+                Side::Instance(_) => (of_instance, Kind::Db),
+                Side::Cluster(_) => (of_cluster, Kind::Cluster),
+            };
+            self.add(action, kind, side.name(), Lookup::Resource)
+                .await?;
+            for name in side.parts(view)? {
+                self.add(of_instance, Kind::Db, &name, Lookup::Resource)
+                    .await?;
+            }
+        }
+        self.own[first..]
+            .iter_mut()
+            .for_each(|need| need.demand = Demand::NoDeny);
+        Ok(())
+    }
+
+    /// Source: "Permissions required for Secrets Manager integration" in the RDS guide.
+    fn add_keys_and_secret(&mut self) -> Result<()> {
+        let context = self.context;
+        let params = &self.context.params;
+        for member in [m::KmsKeyId, m::MasterUserSecretKmsKeyId] {
+            self.steps.extend(VIA.needs(
+                context.catalog().view(),
+                params.text(member),
+                Via::ATTACH,
+            )?);
+        }
+        if params.flag(m::ManageMasterUserPassword)? {
+            let name = if self.action.name().contains("Cluster") {
+                "rds!cluster-*"
+            } else {
+                "rds!db-*"
+            };
+            let arn = quorate_secrets::arn(&context.region.name, context.account, name);
+            let creation = Need::new("secretsmanager:CreateSecret", arn)
+                .key(keys::secretsmanager::Name, [name])
+                .key(
+                    keys::secretsmanager::KmsKeyId,
+                    params.text(m::MasterUserSecretKmsKeyId),
+                );
+            let mut tags =
+                TagMap::from_iter(context.tags()?.into_iter().map(|tag| (tag.key, tag.value)));
+            tags.insert("aws:secretsmanager:owningService".into(), "rds".into());
+            self.steps.extend(with_tagging(
+                creation.via("rds").demanding(Demand::AllowIfStrict),
+                &tags,
+                &[],
+            ));
+        }
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Vec<Need>> {
+        let params = &self.context.params;
+        if !rules::settings(self.action).is_empty() {
+            self.facts = Some(Facts::asked(self.context, self.facts)?);
+        }
+        let endpoint_type = params
+            .text(m::EndpointType)
+            .filter(|_| self.action == Op::CreateDBClusterEndpoint)
+            .map(str::to_ascii_uppercase);
+        let keyed = |need: Need| match &self.facts {
+            Some(facts) if need.lookup.is_none() => facts.add_to(need),
+            _ => need,
+        };
+        let own = self
+            .own
+            .into_iter()
+            .map(|need| keyed(need).key(keys::rds::EndpointType, &endpoint_type));
+        let own = with_request_tags(own.collect(), "rds", self.action.signature(), params)?;
+        Ok([own, self.steps].concat())
+    }
+}

@@ -1,0 +1,457 @@
+//! The engines of the API, the programs that they run, and how the two name versions.
+//!
+//! `mysql` and `aurora-mysql` are MySQL itself where a host has it, and MariaDB stands in elsewhere. Versions say so:
+//! `8.0.mariadb.10.11.19`, `8.0.mysql_aurora.3.mysql.8.4.2`, `8.0.mysql_aurora.3.mariadb.10.11.19`. Which program a record's
+//! version means can be told from the version alone.
+
+use quorate_mysql::Flavour;
+
+use crate::offerings::versions::version_key;
+
+/// The engine of a DB cluster that is PostgreSQL.
+pub const AURORA_POSTGRESQL: &str = "aurora-postgresql";
+/// The engine of a DB cluster that is MySQL or MariaDB.
+pub const AURORA_MYSQL: &str = "aurora-mysql";
+
+/// How versions of `aurora-mysql` begin, on AWS as well.
+const AURORA_BEGINNING: &str = "8.0.mysql_aurora.3";
+/// The same for Aurora MySQL 8.4, which only MySQL of that series runs.
+const AURORA_8_4_BEGINNING: &str = "8.4.mysql_aurora.8.4";
+const AURORA_MARK: &str = ".mysql_aurora.";
+/// The separator between that and the program's version, where MariaDB stands in for MySQL.
+const MARIADB_MARK: &str = ".mariadb.";
+/// As above, where MySQL itself runs a cluster.
+const MYSQL_MARK: &str = ".mysql.";
+const MYSQL_MAJOR: &str = "8.0";
+/// In a version of MySQL or MariaDB; PostgreSQL's have two.
+const MYSQL_NUMBERS: usize = 3;
+/// The first number of MariaDB's versions since 2013. MySQL's are below.
+const MARIADB_FIRST: u32 = 10;
+
+/// An engine, as a request names it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ApiEngine {
+    /// `postgres`: of instances of their own, as the next two.
+    Postgres,
+    /// `mariadb`.
+    Mariadb,
+    /// `mysql`.
+    Mysql,
+    /// `aurora-mysql`: of clusters.
+    AuroraMysql,
+    /// `aurora-postgresql`: of clusters.
+    AuroraPostgresql,
+}
+
+/// A database server that runs on a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Program {
+    /// PostgreSQL.
+    Postgres,
+    /// MariaDB.
+    Mariadb,
+    /// MySQL.
+    Mysql,
+}
+
+impl ApiEngine {
+    /// Every engine that is offered.
+    pub const ALL: [ApiEngine; 5] = [
+        ApiEngine::Postgres,
+        ApiEngine::Mariadb,
+        ApiEngine::Mysql,
+        ApiEngine::AuroraMysql,
+        ApiEngine::AuroraPostgresql,
+    ];
+
+    /// The engine with this name.
+    #[must_use]
+    pub fn find(name: &str) -> Option<ApiEngine> {
+        ApiEngine::ALL
+            .into_iter()
+            .find(|engine| engine.name() == name)
+    }
+
+    /// `Engine` on the wire.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            ApiEngine::Postgres => Program::Postgres.name(),
+            ApiEngine::Mariadb => Program::Mariadb.name(),
+            ApiEngine::Mysql => "mysql",
+            ApiEngine::AuroraMysql => AURORA_MYSQL,
+            ApiEngine::AuroraPostgresql => AURORA_POSTGRESQL,
+        }
+    }
+
+    /// The engine's description in answers.
+    #[must_use]
+    pub fn described(self) -> &'static str {
+        match self {
+            ApiEngine::Postgres => "PostgreSQL",
+            ApiEngine::Mariadb => "MariaDB",
+            ApiEngine::Mysql => "MySQL",
+            ApiEngine::AuroraMysql => "Aurora MySQL",
+            ApiEngine::AuroraPostgresql => "Aurora PostgreSQL",
+        }
+    }
+
+    /// The description of one of its versions.
+    #[must_use]
+    pub fn describe_version(self, engine_version: &str) -> String {
+        let by = if is_stand_in(engine_version) {
+            " (MariaDB)"
+        } else {
+            ""
+        };
+        format!("{}{by} {engine_version}", self.described())
+    }
+
+    /// Whether it is a cluster's.
+    #[must_use]
+    pub fn is_clusters(self) -> bool {
+        matches!(self, ApiEngine::AuroraMysql | ApiEngine::AuroraPostgresql)
+    }
+
+    /// Whether it has Multi-AZ DB clusters.
+    #[must_use]
+    pub fn has_multi_az_clusters(self) -> bool {
+        matches!(self, ApiEngine::Postgres | ApiEngine::Mysql)
+    }
+
+    /// The engine's version for a version of a program that it runs.
+    #[must_use]
+    pub fn engine_version(self, program: Program, version: &str) -> String {
+        match (self, program) {
+            (ApiEngine::Mysql, Program::Mariadb) => {
+                format!("{MYSQL_MAJOR}{MARIADB_MARK}{version}")
+            }
+            (ApiEngine::AuroraMysql, Program::Mysql) => {
+                format!("{AURORA_BEGINNING}{MYSQL_MARK}{version}")
+            }
+            (ApiEngine::AuroraMysql, _) => format!("{AURORA_BEGINNING}{MARIADB_MARK}{version}"),
+            _ => version.to_owned(),
+        }
+    }
+
+    /// All its versions for a version of a program, the newest last. MySQL 8.4 serves both major versions of Aurora MySQL.
+    pub fn engine_versions(self, program: Program, version: &str) -> impl Iterator<Item = String> {
+        let is_8_4 = (self, program) == (ApiEngine::AuroraMysql, Program::Mysql)
+            && version.starts_with("8.4.");
+        std::iter::once(self.engine_version(program, version))
+            .chain(is_8_4.then(|| format!("{AURORA_8_4_BEGINNING}{MYSQL_MARK}{version}")))
+    }
+
+    /// The programs that serve it; the first one when a region has all of them.
+    #[must_use]
+    pub fn programs(self) -> &'static [Program] {
+        match self {
+            ApiEngine::Mysql | ApiEngine::AuroraMysql => &[Program::Mysql, Program::Mariadb],
+            ApiEngine::Mariadb => &[Program::Mariadb],
+            ApiEngine::Postgres | ApiEngine::AuroraPostgresql => &[Program::Postgres],
+        }
+    }
+
+    /// The program that runs the versions of a major one.
+    #[must_use]
+    pub fn program_of(self, major: &str) -> Program {
+        let has_own = self == ApiEngine::Mysql && major != MYSQL_MAJOR;
+        if has_own {
+            Program::Mysql
+        } else {
+            self.packaged_program()
+        }
+    }
+
+    /// The program that a host needs at least to run it, and gets from Debian's packages.
+    #[must_use]
+    pub fn packaged_program(self) -> Program {
+        let programs = self.programs();
+        programs[programs.len() - 1]
+    }
+}
+
+impl From<Flavour> for Program {
+    fn from(flavour: Flavour) -> Program {
+        match flavour {
+            Flavour::Mariadb => Program::Mariadb,
+            Flavour::Mysql => Program::Mysql,
+        }
+    }
+}
+
+impl Program {
+    /// The program that an engine's version means.
+    #[must_use]
+    pub fn of_version(engine_version: &str) -> Program {
+        if engine_version.contains(MYSQL_MARK) || engine_version.starts_with(AURORA_8_4_BEGINNING) {
+            return Program::Mysql;
+        }
+        let stands_for_mysql =
+            engine_version.starts_with(AURORA_BEGINNING) || engine_version.contains(MARIADB_MARK);
+        if stands_for_mysql {
+            return Program::Mariadb;
+        }
+        let numbers = engine_version.split('.').map(str::parse::<u32>);
+        match numbers.collect::<Result<Vec<u32>, _>>() {
+            Ok(numbers) if numbers.len() == MYSQL_NUMBERS => {
+                if numbers[0] < MARIADB_FIRST {
+                    Program::Mysql
+                } else {
+                    Program::Mariadb
+                }
+            }
+            _ => Program::Postgres,
+        }
+    }
+}
+
+fn aurora_beginning(version: &str) -> Option<&'static str> {
+    [AURORA_BEGINNING, AURORA_8_4_BEGINNING]
+        .into_iter()
+        .find(|beginning| version.starts_with(beginning))
+}
+
+/// Aurora's own part of one of AWS's versions, as in `3.08.0`. A version that names its program stays whole.
+#[must_use]
+pub fn aurora_version(told: &str) -> &str {
+    told.split_once(AURORA_MARK)
+        .filter(|_| marked(told).is_none())
+        .map_or(told, |(_, own)| own)
+}
+
+/// Whether MariaDB runs this version of `mysql` or `aurora-mysql`.
+#[must_use]
+pub fn is_stand_in(engine_version: &str) -> bool {
+    engine_version.contains(MARIADB_MARK)
+}
+
+/// The version of the program that an engine's version means: `10.11.19`, `15.18`.
+#[must_use]
+pub fn program_version(engine_version: &str) -> &str {
+    marked(engine_version).map_or(engine_version, |(_, _, version)| version)
+}
+
+/// The parts of a version that names its program: what stands before the mark, that, and the program's version.
+fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
+    let mut marks = [MARIADB_MARK, MYSQL_MARK].into_iter();
+    marks.find_map(|mark| {
+        let (engine, version) = engine_version.split_once(mark)?;
+        Some((engine, mark, version))
+    })
+}
+
+/// The version that an engine has whose program is another one than `recorded` says.
+#[must_use]
+pub fn with_program_version(recorded: &str, version: &str) -> String {
+    match marked(recorded) {
+        Some((engine, mark, _)) => format!("{engine}{mark}{version}"),
+        None => version.to_owned(),
+    }
+}
+
+/// Whether a version is one that a request means: in full, by its major version, or because it stands for that.
+#[must_use]
+pub fn matches_version(engine_version: &str, asked: &str) -> bool {
+    engine_version == asked
+        || major_of(engine_version) == asked
+        || stands_for(engine_version, asked)
+}
+
+/// The version that users are told in place of one that stands for it.
+#[must_use]
+pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String> {
+    asked
+        .filter(|asked| stands_for(engine_version, asked))
+        .map(str::to_owned)
+}
+
+/// Whether a request for a version asks to go back from the one that users are told.
+#[must_use]
+pub fn is_downgrade(told: &str, asked: &str) -> bool {
+    // Versions that another program stands in for have no order here.
+    aurora_beginning(told).is_none()
+        && Program::of_version(told) != Program::Mariadb
+        && asked != major_of(told)
+        && version_key(asked) < version_key(told)
+}
+
+/// Whether a version does what another one does that hosts need not have: minor versions only mend, and of MySQL there is one.
+fn stands_for(engine_version: &str, asked: &str) -> bool {
+    if let Some(beginning) = aurora_beginning(engine_version) {
+        return asked.starts_with(beginning) && marked(asked).is_none();
+    }
+    let is_number = |part: &str| part.parse::<u32>().is_ok();
+    let is_minor = asked.contains('.') && asked.split('.').all(is_number);
+    let is_mysql = engine_version.contains(MARIADB_MARK);
+    is_minor
+        && asked != major_of(asked)
+        && major_of(asked) == major_of(engine_version)
+        && (is_mysql || version_key(asked) < version_key(engine_version))
+}
+
+/// The major version: `15` of `15.18`, `10.11` of `10.11.19`, `8.0` where MariaDB stands in for MySQL.
+#[must_use]
+pub fn major_of(engine_version: &str) -> &str {
+    if let Some((major, _)) =
+        aurora_beginning(engine_version).and_then(|it| it.split_once(AURORA_MARK))
+    {
+        return major;
+    }
+    if Program::of_version(engine_version) != Program::Postgres {
+        let last = engine_version.rfind('.').unwrap_or(engine_version.len());
+        let is_own = !engine_version.contains(MARIADB_MARK);
+        return if is_own {
+            &engine_version[..last]
+        } else {
+            MYSQL_MAJOR
+        };
+    }
+    engine_version
+        .split(|c: char| !c.is_ascii_digit())
+        .next()
+        .unwrap_or_default()
+}
+
+/// The parameter group family of an engine version: `postgres15`, `aurora-mysql8.0`.
+#[must_use]
+pub fn family_of(engine: &str, engine_version: &str) -> String {
+    format!("{engine}{}", major_of(engine_version))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MARIADB: &str = "8.0.mysql_aurora.3.mariadb.10.11.19";
+
+    #[test]
+    fn a_family_is_the_engine_with_its_major_version() {
+        assert_eq!(family_of("postgres", "15.18"), "postgres15");
+        assert_eq!(family_of("postgres", "18beta1"), "postgres18");
+        assert_eq!(family_of(AURORA_MYSQL, MARIADB), "aurora-mysql8.0");
+    }
+
+    #[test]
+    fn a_version_of_mysql_names_its_program() {
+        assert_eq!(
+            ApiEngine::AuroraMysql.engine_version(Program::Mariadb, "10.11.19"),
+            MARIADB
+        );
+        assert_eq!(with_program_version(MARIADB, "10.11.19"), MARIADB);
+        assert_eq!(Program::of_version(MARIADB), Program::Mariadb);
+        assert_eq!(program_version(MARIADB), "10.11.19");
+        assert_eq!(Program::of_version("15.18"), Program::Postgres);
+        assert_eq!(program_version("15.18"), "15.18");
+    }
+
+    #[test]
+    fn versions_of_mysql_and_of_mariadb_name_their_program_too() {
+        let mysql = ApiEngine::Mysql.engine_version(Program::Mariadb, "10.11.19");
+        let mariadb = ApiEngine::Mariadb.engine_version(Program::Mariadb, "10.11.19");
+        assert_eq!(
+            (mysql.as_str(), mariadb.as_str()),
+            ("8.0.mariadb.10.11.19", "10.11.19")
+        );
+        for version in [&mysql, &mariadb] {
+            assert_eq!(Program::of_version(version), Program::Mariadb);
+            assert_eq!(program_version(version), "10.11.19");
+        }
+        assert_eq!(
+            with_program_version(&mysql, "10.11.20"),
+            "8.0.mariadb.10.11.20"
+        );
+        assert_eq!(family_of("mysql", &mysql), "mysql8.0");
+        assert_eq!(family_of("mariadb", &mariadb), "mariadb10.11");
+        for (version, asked, fits) in [
+            (&mysql, "8.0", true),
+            (&mysql, "8.0.40", true),
+            (&mysql, "8.4.3", false),
+            (&mysql, "5.7", false),
+            (&mariadb, "10.11", true),
+            (&mariadb, "10.11.8", true),
+            (&mariadb, "10.11.20", false),
+            (&mariadb, "10.6.8", false),
+        ] {
+            assert_eq!(matches_version(version, asked), fits, "{version} {asked}");
+        }
+        assert_eq!(
+            version_asked(&mysql, Some("8.0.40")).as_deref(),
+            Some("8.0.40")
+        );
+        assert_eq!(version_asked(&mysql, Some("8.0")), None);
+    }
+
+    #[test]
+    fn mysqls_own_versions_are_told_from_mariadbs() {
+        let own = ApiEngine::Mysql.engine_version(Program::Mysql, "8.4.2");
+        assert_eq!(own, "8.4.2");
+        assert_eq!(Program::of_version(&own), Program::Mysql);
+        assert_eq!(program_version(&own), "8.4.2");
+        assert_eq!(family_of("mysql", &own), "mysql8.4");
+        assert_eq!(family_of("mysql", "8.0.46"), "mysql8.0");
+        assert_eq!(Program::of_version("9.7.4"), Program::Mysql);
+        assert_eq!(Program::of_version("10.6.20"), Program::Mariadb);
+        for (asked, fits) in [
+            ("8.4", true),
+            ("8.4.1", true),
+            ("8.4.3", false),
+            ("8.0", false),
+        ] {
+            assert_eq!(matches_version(&own, asked), fits, "{asked}");
+        }
+        assert_eq!(ApiEngine::Mysql.describe_version(&own), "MySQL 8.4.2");
+        assert!(is_downgrade("8.4.2", "8.0.40") && !is_downgrade("8.4.2", "8.4.4"));
+    }
+
+    #[test]
+    fn a_clusters_version_tells_mysql_from_mariadb() {
+        let own = ApiEngine::AuroraMysql.engine_version(Program::Mysql, "8.4.2");
+        assert_eq!(own, "8.0.mysql_aurora.3.mysql.8.4.2");
+        assert_eq!(Program::of_version(&own), Program::Mysql);
+        assert_eq!(program_version(&own), "8.4.2");
+        assert_eq!(
+            with_program_version(&own, "8.4.3"),
+            "8.0.mysql_aurora.3.mysql.8.4.3"
+        );
+        assert_eq!(family_of(AURORA_MYSQL, &own), "aurora-mysql8.0");
+        for (asked, fits) in [
+            ("8.0", true),
+            ("8.0.mysql_aurora.3.08.0", true),
+            (MARIADB, false),
+            ("8.0.mysql_aurora.3.mysql.9.7.4", false),
+            ("8.4", false),
+        ] {
+            assert_eq!(matches_version(&own, asked), fits, "{asked}");
+        }
+        assert!(!matches_version(MARIADB, &own));
+        assert!(!is_downgrade(&own, "8.0.mysql_aurora.3.08.0"));
+        let described = |version| ApiEngine::AuroraMysql.describe_version(version);
+        assert_eq!(described(&own), format!("Aurora MySQL {own}"));
+        assert_eq!(
+            described(MARIADB),
+            format!("Aurora MySQL (MariaDB) {MARIADB}")
+        );
+    }
+
+    #[test]
+    fn what_clients_of_aws_ask_for_is_understood() {
+        for asked in [
+            "8.0",
+            MARIADB,
+            "8.0.mysql_aurora.3",
+            "8.0.mysql_aurora.3.08.0",
+        ] {
+            assert!(matches_version(MARIADB, asked), "{asked}");
+        }
+        for asked in [
+            "8",
+            "5.7.mysql_aurora.2.11.1",
+            "8.0.mysql_aurora.3.mariadb.11.4.2",
+        ] {
+            assert!(!matches_version(MARIADB, asked), "{asked}");
+        }
+        assert!(matches_version("15.18", "15"));
+        assert!(!matches_version("15.18", "8.0"));
+    }
+}

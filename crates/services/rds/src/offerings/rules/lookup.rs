@@ -1,0 +1,61 @@
+//! Finds names in lists of names and patterns.
+
+use std::collections::HashMap;
+
+use super::Rule;
+
+/// Rules with the names that they are for. A name may begin or end with `*`. The first rule for a name holds.
+pub(super) type Table = &'static [(Rule, &'static str)];
+
+/// A table with an index: controllers and agents ask for each parameter several times a second.
+pub(in crate::offerings) struct Rules {
+    table: Table,
+    /// The place of the first rule that has the name.
+    exact: HashMap<&'static str, usize>,
+    patterns: Vec<(&'static str, usize)>,
+}
+
+impl Rules {
+    pub(super) fn of(table: Table) -> Rules {
+        let mut exact = HashMap::new();
+        let mut patterns = Vec::new();
+        for (place, (_, names)) in table.iter().enumerate() {
+            for name in names.split_whitespace() {
+                if name.contains('*') {
+                    patterns.push((name, place));
+                } else {
+                    exact.entry(name).or_insert(place);
+                }
+            }
+        }
+        Rules {
+            table,
+            exact,
+            patterns,
+        }
+    }
+
+    pub(super) fn first(&self, name: &str) -> Option<Rule> {
+        let matched = self
+            .patterns
+            .iter()
+            .find(|(pattern, _)| fits(name, pattern));
+        let places = matched.map(|(_, place)| place).into_iter();
+        let place = places.chain(self.exact.get(name)).min()?;
+        Some(self.table[*place].0)
+    }
+}
+
+pub(in crate::offerings) fn is_among(name: &str, patterns: &str) -> bool {
+    patterns
+        .split_whitespace()
+        .any(|pattern| fits(name, pattern))
+}
+
+fn fits(name: &str, pattern: &str) -> bool {
+    match pattern.as_bytes() {
+        [beginning @ .., b'*'] => name.as_bytes().starts_with(beginning),
+        [b'*', ending @ ..] => name.as_bytes().ends_with(ending),
+        _ => name == pattern,
+    }
+}

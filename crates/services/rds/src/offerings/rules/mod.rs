@@ -1,0 +1,50 @@
+//! The parameters that are not simply passed to the engine. All others are: the engine says which it has.
+//!
+//! A parameter of free text may name a file, a program or a library, also one that a later version adds. So it can be set only if
+//! a rule says [`Rule::Open`].
+
+mod lookup;
+pub(super) mod mysql;
+pub(super) mod postgres;
+
+use crate::offerings::Program;
+use lookup::Table;
+pub(super) use lookup::{Rules, is_among};
+
+/// The fate of a parameter that a group sets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rule {
+    /// The engine gets it, even if it is free text.
+    Open,
+    /// The engine gets it if it has these words: one of them, or with `true` several.
+    Words(&'static [&'static str], bool),
+    /// The engine gets it, also with these bounds or words, which only some engines of its family have. An engine that takes
+    /// another value instead reports that.
+    Also(&'static [&'static str]),
+    /// It is accepted, and the engine keeps this value, for this reason.
+    Pinned(&'static str, &'static str),
+    /// It is accepted and has no effect, for this reason.
+    Recorded(&'static str),
+    /// It is refused, for this reason.
+    Owned(&'static str),
+}
+
+/// The rule for a parameter, by its name in lower case.
+#[must_use]
+pub fn rule_of(program: Program, name: &str) -> Option<Rule> {
+    program
+        .traits()
+        .parameter_rules
+        .first(&name.replace('-', "_"))
+}
+
+/// Whether AWS has a parameter of this name in some version of the engine, which the installed one may lack.
+#[must_use]
+pub fn is_aws_name(program: Program, name: &str) -> bool {
+    let names = program.traits().parameters_of_aws;
+    let is_plain = name.len() <= 128
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+    is_plain && is_among(&name.replace('-', "_"), names)
+}

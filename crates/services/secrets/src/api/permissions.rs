@@ -1,0 +1,115 @@
+//! The rights that calls of Secrets Manager need.
+
+use std::collections::BTreeMap;
+
+use quorate_wire::access::keys;
+use quorate_wire::frame::{Member, Refusal};
+use quorate_wire::model::Operations;
+use serde_json::{Value, json};
+
+use quorate_kms::Via;
+use quorate_wire::access::Need;
+use quorate_wire::client::text;
+
+use super::service::{CURRENT, Request};
+use crate::api::model::Op;
+
+fn tags(list: Option<&Value>) -> BTreeMap<String, String> {
+    let part = |tag: &Value, name: &str| tag[name].as_str().unwrap_or_default().to_owned();
+    let tags = list.and_then(Value::as_array).into_iter().flatten();
+    tags.map(|tag| (part(tag, "Key"), part(tag, "Value")))
+        .collect()
+}
+
+impl Request<'_> {
+    /// The secret's description. One that does not exist gets question marks for the random end of its ARN.
+    async fn authorized_entry(&self, operation: Op) -> Result<Value, Refusal> {
+        let absent = |member: &Member<String>| {
+            let name = member.text().unwrap_or_default();
+            json!({ "ARN": if name.starts_with("arn:") { name.to_owned() } else { self.arn(&format!("{name}-??????")) } })
+        };
+        if operation == Op::CreateSecret {
+            return Ok(absent(&self.input.name));
+        }
+        if let Some(own) = self.own()? {
+            return Ok(self.own_entry(&own, "VersionIdsToStages"));
+        }
+        match self.secret().await {
+            Ok(secret) => self.entry(&secret.id, &secret.record),
+            Err(Refusal::NotFound(_) | Refusal::Invalid(_)) => Ok(absent(&self.input.secret_id)),
+            Err(why) => Err(why),
+        }
+    }
+
+    /// The caller's needs on the secret's KMS key, and on the one that it is to get.
+    fn key_needs(&self, operation: Op, entry: &Value) -> Result<Vec<Need>, Refusal> {
+        const WRITE: &[&str] = &["GenerateDataKey", "Decrypt"];
+        let writes = [
+            &self.input.kms_key_id,
+            &self.input.secret_string,
+            &self.input.secret_binary,
+        ]
+        .iter()
+        .any(|member| member.get().is_some());
+        let operations: &[&str] = match operation {
+            Op::GetSecretValue => &["Decrypt"],
+            _ if writes => WRITE,
+            _ => return Ok(Vec::new()),
+        };
+        let view = self.catalog.view();
+        let arn = text(entry, "ARN");
+        let own = self.own()?;
+        let key = own.as_ref().map_or(entry["KmsKeyId"].as_str(), |own| {
+            own.record.bound_key.as_deref()
+        });
+        let via = Via {
+            service: "secretsmanager",
+            context: &[("SecretARN", arn.as_str())],
+        };
+        Ok([
+            via.needs(view, key, operations)?,
+            via.needs(view, self.input.kms_key_id.text(), WRITE)?,
+        ]
+        .concat())
+    }
+
+    pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+        let action = format!("secretsmanager:{}", operation.name());
+        let input = self.input;
+        if operation == Op::ListSecrets {
+            return Ok(vec![Need::new(action, "*")]);
+        }
+        let entry = self.authorized_entry(operation).await?;
+        let arn = text(&entry, "ARN");
+        let own_tags = tags(entry.get("Tags"));
+        let reads_current = operation == Op::GetSecretValue && input.version_id.get().is_none();
+        let need = Need::new(action, &arn)
+            .resource_tags(&own_tags)
+            .tags(keys::secretsmanager::ResourceTag, &own_tags)
+            .key(keys::secretsmanager::SecretId, [arn])
+            .key(
+                keys::secretsmanager::VersionStage,
+                input
+                    .version_stage
+                    .text()
+                    .or(reads_current.then_some(CURRENT)),
+            )
+            .key(keys::secretsmanager::Name, input.name.get())
+            .key(keys::secretsmanager::Description, input.description.get())
+            .key(keys::secretsmanager::KmsKeyId, input.kms_key_id.get())
+            .key(keys::secretsmanager::VersionId, input.version_id.get())
+            .key(
+                keys::secretsmanager::RecoveryWindowInDays,
+                input.recovery_window_in_days.get(),
+            )
+            .key(
+                keys::secretsmanager::ForceDeleteWithoutRecovery,
+                input.force_delete_without_recovery.get(),
+            );
+        Ok([
+            self.tag_change()?.needs(need),
+            self.key_needs(operation, &entry)?,
+        ]
+        .concat())
+    }
+}
